@@ -12,6 +12,7 @@ import {
 } from "../cluster/control-plane/control-plane.ts";
 import type { PlanePki } from "../cluster/credentials/plane-pki.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
+import type { SpecDir } from "../components/model/paths.ts";
 // Import these modules here, so that they load with the library and not during a test's first
 // start.
 import "../apiserver/mod.ts";
@@ -57,14 +58,14 @@ export function newPki(): PlanePki {
 }
 
 /**
- * @param dataDir the directory against which relative file paths in the spec are resolved; by
+ * @param dir the directory against which relative file paths in the spec are resolved; by
  *   default the working directory
  */
 export async function startControlPlane(
   spec: ClusterSpec,
   clock: OffsetClock,
   store: MemoryStore,
-  dataDir?: string,
+  dir?: SpecDir,
   pki: PlanePki = newPki(),
 ): Promise<ControlPlane> {
   const group = new ComponentGroup();
@@ -77,7 +78,7 @@ export async function startControlPlane(
   const faults = new FaultInjector();
   const options: ControlPlaneOptions = {
     group,
-    dataDir,
+    dir,
     listen: [],
     clock,
     testControls: { faults, clock, kubectlDeletions: new KubectlDeletions() },

@@ -10,6 +10,7 @@ import { waitFor } from "../client/wait-for.ts";
 import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
 import type { PlanePki } from "../cluster/credentials/plane-pki.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
+import type { SpecDir } from "../components/model/paths.ts";
 import type { Simulation } from "../simulation/mod.ts";
 import type { MemoryStore } from "../store/memory.ts";
 import type { BaseBackend, ClusterOptions } from "./backend.ts";
@@ -20,7 +21,7 @@ import { withJsonBodies } from "./serializable.ts";
 export interface InitialState {
   spec: ClusterSpec;
   /** The directory against which relative file paths in the spec are resolved. */
-  dataDir?: string | undefined;
+  dir?: SpecDir | undefined;
   store: MemoryStore;
   simulatedNodes: number;
   /**
@@ -69,9 +70,9 @@ export abstract class PortableBackend implements BaseBackend {
 
   /** Resolves when the cluster is ready. A failed start leaves nothing running. */
   async start(): Promise<this> {
-    const { spec, store, clock, pki, dataDir, simulatedNodes, hadRealNodes, stages, strict } =
+    const { spec, store, clock, pki, dir, simulatedNodes, hadRealNodes, stages, strict } =
       this.#options;
-    this.controlPlane = await startControlPlane(spec, clock, store, dataDir, pki);
+    this.controlPlane = await startControlPlane(spec, clock, store, dir, pki);
     const admin = (user: string): ApiTransport =>
       this.controlPlane.transport(user, "system:masters");
     const transport = admin("kubun:simulation");

@@ -67,7 +67,7 @@ export async function readInitialState(source: string): Promise<InitialState> {
       storePrefix: snapshot.prefix.slice(0, -1),
       apiServerArgs: cluster.apiServerArgs?.filter((a) => !refersToFiles(a)),
     },
-    dataDir,
+    dir: { path: dataDir, ignoredEdits: cluster.ignoredEdits },
     store: storeOf(cluster.runtime === "none" ? snapshot : withSimulatedNodes(snapshot)),
     simulatedNodes: cluster.simulatedNodes ?? 0,
     hadRealNodes: cluster.runtime !== "none",

@@ -93,7 +93,7 @@ export async function checkKeys(
   file?: string,
 ): Promise<void> {
   const path = userEncryptionConfig(spec);
-  const next = file ?? (path ? locatePath(path, "input", dir.path) : undefined);
+  const next = file ?? (path ? locatePath(path, "input", dir) : undefined);
   // Only an isolated node has this file. Its API server reads it there.
   if (next && !existsSync(next)) return;
   const saved = savedKeysOf(stored, dir.path);

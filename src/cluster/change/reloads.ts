@@ -34,7 +34,7 @@ export async function guardApiServerFiles(dir: DataDir, cluster: ClusterFile): P
   if (keys && existsSync(copyOf(keys, dir.path)))
     checkedKeyFiles.set(originalOf(keys, dir.path), copyOf(keys, dir.path));
   // Nothing has checked an edit since the main process started, and a replica restarts without it.
-  const deferred = await editsToIgnore(cluster, dir.path, "crash");
+  const deferred = await editsToIgnore(cluster, dir, "crash");
   if (deferred) recordIgnoredEdits(dir, deferred);
   for (const path of await pathsOf({ apiServerArgs: cluster.apiServerArgs }, "input"))
     interceptReloads(originalOf(path, dir.path), async (text, apply) => {

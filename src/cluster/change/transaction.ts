@@ -5,19 +5,13 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { versionOf } from "../../components/model/features.ts";
-import {
-  copyOf,
-  digestOf,
-  locatePath,
-  readIgnoredEditsWith,
-  SPEC_FILES_DIR,
-} from "../../components/model/paths.ts";
+import { copyOf, digestOf, locatePath, SPEC_FILES_DIR } from "../../components/model/paths.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { type SettingsPlan, stepFor } from "../model/change.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
-import { alreadyStartingError, type DataDir } from "../model/data-dir.ts";
+import { alreadyStartingError, DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR, historyBytes } from "../model/history-settings.ts";
 import { WORKING_FILES_DIR } from "../model/layout.ts";
 import { controlPlaneDirs } from "../model/members.ts";
@@ -49,7 +43,7 @@ const attemptedKeysFile = (dir: DataDir): string => dir.file(WORKING_FILES_DIR, 
 function changesKeys(dir: DataDir, stored: ClusterFile, spec: ClusterSpec): boolean {
   const path = userEncryptionConfig(spec) ?? "";
   if (path !== (userEncryptionConfig(stored) ?? "")) return true;
-  return path !== "" && isEdited(path, dir.path);
+  return path !== "" && isEdited(path, dir);
 }
 
 /** @throws UsageError if `spec` has other encryption keys, which cannot read the stored objects */
@@ -76,13 +70,13 @@ function saveWorkingFiles(dir: DataDir): void {
 }
 
 async function needsTrial(
-  dir: DataDir,
+  { path }: DataDir,
   stored: ClusterFile,
   { spec, change, mustStartPods, ignoredEdits }: SettingsPlan,
 ): Promise<boolean> {
-  using _ = readIgnoredEditsWith(() => ignoredEdits);
+  const dir = new DataDir(path, { ignoredEdits });
   if (mustStartPods || (change && !change.isUndo)) return true;
-  if ((await editedInputs(stored, dir.path)).length > 0) return true;
+  if ((await editedInputs(stored, dir)).length > 0) return true;
   if (stored.server === undefined) return false;
   return changesKeys(dir, stored, spec) || historyBytes(spec) < historyBytes(stored);
 }
@@ -106,17 +100,17 @@ export async function beginChange(dir: DataDir, plan: SettingsPlan): Promise<voi
     const inUse = (await pathsOf(stored, "input")).filter((path) =>
       existsSync(copyOf(path, dir.path)),
     );
-    return copyInputs(spec, dir.path, inUse);
+    return copyInputs(spec, dir, inUse);
   }
   saveWorkingFiles(dir);
   const earlier = change?.earlier ?? stored;
   dir.update((record) => ({ ...beginTrial(record, earlier, spec, process.pid), ignoredEdits }));
   await stopControlPlanes(dir);
   const keys = userEncryptionConfig(spec);
-  const checked = keys && digestOf(locatePath(keys, "input", dir.path));
+  const checked = keys && digestOf(locatePath(keys, "input", dir));
   // The command has checked too, but clients could write until now.
   await checkKeyChange(dir, stored, spec);
-  await copyInputs(spec, dir.path);
+  await copyInputs(spec, dir);
   if (!keys) return;
   if (digestOf(copyOf(keys, dir.path)) !== checked)
     throw new UsageError(`${keys} was edited while it was being checked: try again`);
@@ -183,7 +177,7 @@ export async function undoChange(dir: DataDir): Promise<void> {
   for (const path of await pathsOf(isUpgraded ? { ...spec, apiServerArgs: [] } : spec, "input"))
     copyDurably(copyOf(path, dir.file(WORKING_FILES_DIR)), copyOf(path, dir.path));
   if (!isUpgraded) spec = await keepNeededKeys(dir, spec, earlier, asAttempted(current));
-  const ignoredEdits = await editsToIgnore(spec, dir.path, "fallback");
+  const ignoredEdits = await editsToIgnore(spec, dir, "fallback");
   dir.update((record) => (record.working ? { ...undoTrial(record, spec), ignoredEdits } : record));
   removeWorkingFiles(dir);
 }

@@ -211,7 +211,7 @@ export async function createApiServer(
     serviceAccountKeys: keys,
     caBundle = pki.ca.cert,
   } = pki;
-  const { listen, advertiseAddress, dataDir, logSuffix } = options;
+  const { listen, advertiseAddress, dir, logSuffix } = options;
   const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
@@ -238,7 +238,7 @@ export async function createApiServer(
     enabledAdmission: ["NodeRestriction"],
     ...clusterApiServerOptions(spec, options),
   };
-  const api = await openApiServer(base, { args: apiServerArgsOf(spec), dataDir, logSuffix });
+  const api = await openApiServer(base, { args: apiServerArgsOf(spec), dir, logSuffix });
   serving?.onRenewed((pair) => api.useCertificate(pair));
   kubeletClient?.onRenewed((pair) => api.useClientCertificate("kubelet", pair));
   frontProxy?.client.onRenewed((pair) => api.useClientCertificate("proxy", pair));
@@ -315,10 +315,10 @@ export async function calicoControllersOf(
 function schedulerOf(
   spec: ClusterSpec,
   transport: Transports,
-  { clock, dataDir }: ControlPlaneOptions,
+  { clock, dir }: ControlPlaneOptions,
 ): Promise<() => MetricsProvider> {
   return openScheduler(
     { transport: transport("system:kube-scheduler"), ...clusterFeatures(spec), clock },
-    { args: spec.schedulerArgs, config: spec.schedulerConfig, cluster: spec, dataDir },
+    { args: spec.schedulerArgs, config: spec.schedulerConfig, cluster: spec, dir },
   );
 }

@@ -3,16 +3,16 @@
 
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { Files } from "../../components/model/in-cluster.ts";
 import type { MetricsProvider } from "../../components/serving/elected.ts";
 import type { Component } from "../../platform/component.ts";
 import type { PlanePki } from "../credentials/plane-pki.ts";
 import { isWildcard } from "../model/bind-address.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 
-interface MonitoringOptions {
+interface MonitoringOptions extends Files {
   /** False for the library, whose clusters must not take the machine's well-known ports. */
   servesComponentMetrics?: boolean;
-  dataDir?: string | undefined;
   listen: readonly { host: string }[];
   advertiseAddress?: string | undefined;
 }

@@ -194,7 +194,7 @@ export async function startReplica(
     const test = cluster.testing ? keptTestParts(cluster, client, plane.index) : undefined;
     const options = {
       group,
-      dataDir: dir.path,
+      dir,
       ...identityOf(dir, plane),
       testControls: test?.testing,
       listen: (plane.listen ?? [host, "127.0.0.1"]).map((host) => ({ host, port: plane.port })),

@@ -101,7 +101,7 @@ export async function startControlPlane(
       group,
       clock: test?.clock,
       testControls: test?.testing,
-      dataDir: dir.path,
+      dir,
       history: { dir: dir.file(HISTORY_DIR), isOnTrial: () => hasUnfinishedChange(dir) },
       listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],

@@ -3,6 +3,7 @@
 
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { SpecDir } from "../../components/model/paths.ts";
 import type { Component } from "../../platform/component.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import type { Store } from "../../store/mod.ts";
@@ -81,7 +82,7 @@ export interface PlaneInstance {
   port: number;
   pki: PlanePki;
   client: StoreClient;
-  options: ControlPlaneOptions & { dataDir: string };
+  options: ControlPlaneOptions & { dir: SpecDir };
   /** Distinguishes the replicas on one node. */
   replica?: number;
   /** Undefined with an external etcd. A member with peers has client ports of its own. */

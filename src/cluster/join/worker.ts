@@ -166,7 +166,7 @@ async function statusOf(
       ...runDirProblems(cluster),
       ...(await restrictionProblems(
         { ...cluster, ...clusterFeatures(cluster.worker.settings) },
-        dir.path,
+        dir,
       )),
       ...restartProblems(cluster),
       ...serviceProblems(),

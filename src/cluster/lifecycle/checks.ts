@@ -168,9 +168,7 @@ export async function checkSpecForAnyMachine(
   if (spec.runtime !== "none") chooseMtu(spec, undefined);
   return [
     ...(await checkGates(spec, request)),
-    ...(hasComponentArguments(spec)
-      ? await checkArguments(await withFlagRules(spec), dir.path)
-      : []),
+    ...(hasComponentArguments(spec) ? await checkArguments(await withFlagRules(spec), dir) : []),
   ];
 }
 

@@ -1,10 +1,9 @@
 // Which edits of a cluster's files an `up` tries, and what becomes of them if it is refused.
 
 import { existsSync } from "node:fs";
-import { type IgnoredEdits, readIgnoredEditsWith } from "../../components/model/paths.ts";
 import { checkKeyChange } from "../change/transaction.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { DataDir, isRunning } from "../model/data-dir.ts";
 import { withFlagRules } from "../model/distribution.ts";
 import { noteServiceEdit, service } from "../model/service-start.ts";
 import { userEncryptionConfig } from "../model/spec.ts";
@@ -16,7 +15,8 @@ import { pathsOf } from "../spec/files.ts";
 import { checkKubelets } from "./kubelet-settings.ts";
 
 export interface ChosenEdits {
-  ignored: IgnoredEdits | undefined;
+  /** The directory as the start will read it. Only the main process records that choice. */
+  dir: DataDir;
   /** The edited files that the request names. */
   requested: readonly string[];
   /** Those that it does not name, of a cluster whose pods still run. That must come back anyway. */
@@ -43,14 +43,14 @@ export async function chooseEdits(
   // A service tries all edits at each start, because an earlier failure may have had another cause.
   const ofService = service.start && stored.server ? await pathsOf(stored, "input") : [];
   const named = occasion === "fallback" ? [] : [...inRequest, ...ofService];
-  const ignored = await editsToIgnore(stored, dir.path, occasion, named);
-  using _ = readIgnoredEditsWith(() => ignored);
+  const ignoredEdits = await editsToIgnore(stored, dir, occasion, named);
+  const chosen = new DataDir(dir.path, { ignoredEdits });
   const { requested = [], others = [] } = Object.groupBy(
-    await editedInputs(stored, dir.path),
+    await editedInputs(stored, chosen),
     (path) => (named.includes(path) ? "requested" : "others"),
   );
   if (requested.length > 0) noteServiceEdit();
-  return { ignored, requested, optional: hasEnded(stored) ? others : [] };
+  return { dir: chosen, requested, optional: hasEnded(stored) ? others : [] };
 }
 
 const fails = (check: Promise<unknown>): Promise<boolean> =>
@@ -60,7 +60,7 @@ const fails = (check: Promise<unknown>): Promise<boolean> =>
   );
 
 async function checkFiles(dir: DataDir, stored: ClusterFile): Promise<void> {
-  await checkArguments(await withFlagRules(stored), dir.path);
+  await checkArguments(await withFlagRules(stored), dir);
   await checkKubelets(dir, stored, stored);
 }
 
@@ -69,11 +69,9 @@ async function checkFiles(dir: DataDir, stored: ClusterFile): Promise<void> {
  * A refusal for any other reason leaves them to the next start.
  */
 export async function rejectFaultyEdits(
-  dir: DataDir,
   stored: ClusterFile,
-  { ignored, requested, optional }: ChosenEdits,
+  { dir, requested, optional }: ChosenEdits,
 ): Promise<void> {
-  using _ = readIgnoredEditsWith(() => ignored);
   const edited = [...requested, ...optional];
   const keys = userEncryptionConfig(stored);
   if (keys && (await fails(checkKeyChange(dir, stored, stored))))

@@ -25,7 +25,7 @@ export const changesKubelet = async (
   spec: ClusterSpec,
 ): Promise<boolean> =>
   changedKeys(stored, spec).some((key) => kubeletKeys.includes(key)) ||
-  (await editedInputs({ kubeletArgs: spec.kubeletArgs }, dir.path)).length > 0;
+  (await editedInputs({ kubeletArgs: spec.kubeletArgs }, dir)).length > 0;
 
 /**
  * Throws a SpecError for expanded arguments that upstream's kubelet would refuse.
@@ -66,7 +66,7 @@ export async function checkKubelets(
   const nodes = spec.perNode?.filter(hasNodeArguments) ?? [];
   if (spec.runtime === "none" || (!hasNodeArguments(spec) && nodes.length === 0)) return [];
   const { expandNodeArguments } = await import("../spec/node-arguments.ts");
-  const shared = await expandNodeArguments(spec, dir.path, ignoreWarning);
+  const shared = await expandNodeArguments(spec, dir, ignoreWarning);
   const isChanged = !stored || (await changesKubelet(dir, stored, spec));
   const warnings: string[] = [];
   for (const own of [{}, ...nodes])

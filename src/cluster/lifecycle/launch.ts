@@ -61,7 +61,7 @@ async function savedPlan(dir: DataDir, verbosity: number): Promise<StartPlan> {
     spec: resolveLocalSpec(dir, stored, {}),
     kubeconfig: lastKubeconfig(dir, stored),
     verbosity,
-    ignoredEdits: await editsToIgnore(stored, dir.path, "crash"),
+    ignoredEdits: await editsToIgnore(stored, dir, "crash"),
   };
 }
 

@@ -15,10 +15,12 @@ export async function expandArguments(flags: NodeFlags, stored?: NodeFlags): Pro
     return others;
   }
   const { expandNodeArguments } = await import("../spec/node-arguments.ts");
-  const expanded = await expandNodeArguments(flags, process.cwd(), warn).catch((error: unknown) => {
-    if (stored) noteServiceEdit();
-    throw error;
-  });
+  const expanded = await expandNodeArguments(flags, { path: process.cwd() }, warn).catch(
+    (error: unknown) => {
+      if (stored) noteServiceEdit();
+      throw error;
+    },
+  );
   for (const key of ["kubeletArgs", "proxyArgs"] as const)
     if (stored && flags[key] && !isDeepStrictEqual(expanded[key], stored[key])) noteServiceEdit();
   return {

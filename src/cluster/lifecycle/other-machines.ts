@@ -37,7 +37,7 @@ async function concernsNodes(
   ];
   if (!deepEqual(forNodes(stored), forNodes(withSpec(stored, spec)))) return true;
   const { kubeletArgs, proxyArgs } = spec;
-  return (await editedInputs({ kubeletArgs, proxyArgs }, dir.path)).length > 0;
+  return (await editedInputs({ kubeletArgs, proxyArgs }, dir)).length > 0;
 }
 
 /** Call it before the change, while the files still count as edited. */
@@ -50,7 +50,7 @@ export async function unreachedMachineNotes(
   const peers = readMembership(dir) ? Object.keys(storedPeers(dir)) : [];
   const isShared =
     changedKeys(stored, spec).some((key) => specSettings[key].scope === "cluster") ||
-    (await editedInputs(spec, dir.path)).length > 0;
+    (await editedInputs(spec, dir)).length > 0;
   if (peers.length > 0 && isShared)
     notes.push(
       `The change does not reach the other control plane machines (${peers.join(", ")}): give the same flags to 'kubun up' on each, one at a time.`,

@@ -56,7 +56,7 @@ export async function requestedProxyMode(
   const { proxyModeOf } = await import("../../components/proxy/flags.ts");
   const { proxyArgs, proxyConfig } = spec;
   // The check of the spec reports the warnings.
-  const own = await expandNodeArguments({ proxyArgs, proxyConfig }, dir.path, () => undefined);
+  const own = await expandNodeArguments({ proxyArgs, proxyConfig }, dir, () => undefined);
   return proxyModeOf([...shared, ...(own.proxyArgs ?? [])]);
 }
 

@@ -49,7 +49,7 @@ export async function pendingChanges(
   const keys = changedKeys({ nodeName: desired.nodeName, ...stored }, desired);
   return [
     ...keys.map((key) => (specSettings[key].hidden ? specSettings[key].field : `--${flagOf(key)}`)),
-    ...(await inputsToReread(request, dir.path, stored.ignoredEdits)),
+    ...(await inputsToReread(request, dir, stored.ignoredEdits)),
     ...(verbosity !== undefined && verbosity !== (runningVerbosity(stored) ?? 0) ? ["-v"] : []),
   ];
 }

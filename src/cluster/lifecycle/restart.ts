@@ -114,7 +114,7 @@ export async function restartWithChange(
     return 0;
   }
   const lines = [
-    ...(await copyWarnings(dir.read()!, dir.path)),
+    ...(await copyWarnings(dir.read()!, dir)),
     await describeOutcome(dir, change, cause),
   ];
   if (!(cause instanceof UnhealthyChange)) throw appendToError(cause, lines.join("\n"));

@@ -1,26 +1,23 @@
 // Brings a cluster into the requested state: resolve, check, start.
 
+import type { KubernetesVersion } from "../../api/version.ts";
 import { versionOf } from "../../components/model/features.ts";
-import {
-  type IgnoredEdits,
-  isRejected,
-  readIgnoredEditsWith,
-} from "../../components/model/paths.ts";
+import { isRejected } from "../../components/model/paths.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { isProcessAlive } from "../../platform/process.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { hasBrokenComponent, preventsPods } from "../change/hand-over.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { addKubeconfig, checkKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
+import type { NodeFacts } from "../doctor/node-facts.ts";
 import { versionProblems } from "../health/version.ts";
 import { judge, waitUntilHealthy } from "../health/wait.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
-import { type PreloadedProcess, preloadDetached } from "../main-process.ts";
-import { checkNotHalfDeleted } from "../model/change.ts";
+import { type MainProcess, type PreloadedProcess, preloadDetached } from "../main-process.ts";
+import type { Change } from "../model/change.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
-import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
+import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
 import { imageCacheSizeFromEnvironment } from "../model/image-cache-settings.ts";
-import { podCidrOf } from "../model/node-layout.ts";
 import type { Problem } from "../model/problems.ts";
 import { service } from "../model/service-start.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
@@ -29,27 +26,16 @@ import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
 import { withoutOperation } from "../model/transitions.ts";
-import { checkUpgrade } from "../model/upgrade.ts";
 import { sudoUser } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 import { providerForStart, providerOf } from "../providers/choose.ts";
-import type { PendingUp } from "../providers/provider.ts";
 import { RefusedChange, unreadChangeWarnings } from "../spec/changes.ts";
 import { checkWritable } from "../spec/check.ts";
-import { editedInputs, editsToIgnore } from "../spec/copies.ts";
+import { editedInputs } from "../spec/copies.ts";
 import { mapSpecPaths, pathsOf } from "../spec/files.ts";
-import { resolveSpec } from "../spec/resolve.ts";
-import { allocateCidrsAndPort, checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
-import { stoppedIn, withCommands } from "./change-commands.ts";
-import {
-  checkData,
-  checkNode,
-  checkPlatform,
-  checkRestartable,
-  checkServiceSpec,
-  checkSpec,
-  checkSpecForAnyMachine,
-} from "./checks.ts";
+import { checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
+import { withCommands } from "./change-commands.ts";
+import { checkData, checkNode, checkPlatform, checkRestartable, checkSpec } from "./checks.ts";
 import { droppedItemWarnings } from "./dropped-items.ts";
 import { chooseEdits, rejectFaultyEdits } from "./edits.ts";
 import { changesKubelet } from "./kubelet-settings.ts";
@@ -59,12 +45,7 @@ import { recordProxyMode } from "./proxy-mode.ts";
 import { describeRestart, pendingChanges, runningVerbosity } from "./reconfigure.ts";
 import { finishDespiteInterrupt, restartWithChange } from "./restart.ts";
 import { settle } from "./settle.ts";
-import {
-  fetchPeerVersions,
-  isRunningAndResponsive,
-  readAfterStart,
-  upgradeTargetVersion,
-} from "./version.ts";
+import { isRunningAndResponsive, readAfterStart, upgradeTargetVersion } from "./version.ts";
 
 /**
  * Milliseconds that a process which holds the start lock gets to record its PID in cluster.json.
@@ -92,15 +73,11 @@ async function reportHealth(dir: DataDir, kubeconfig: string, report: Reporter):
 }
 
 /** Converts the request's file paths to the form that cluster.json stores (see `storedPath`). */
-const withStoredPaths = (request: SpecValues, dir: DataDir): Promise<SpecValues> =>
+export const withStoredPaths = (request: SpecValues, dir: DataDir): Promise<SpecValues> =>
   mapSpecPaths(request, (path, use) => (use === "node" ? path : storedPath(path, dir.path)));
 
-async function useRunning(
-  dir: DataDir,
-  cluster: ClusterFile & RunState,
-  { kubeconfig }: LaunchOptions,
-  report: Reporter,
-): Promise<number> {
+async function useRunning({ dir, options: { kubeconfig }, report }: Command): Promise<number> {
+  const cluster = dir.read() as ClusterFile & RunState;
   adoptClone(dir);
   if (kubeconfig) await addKubeconfig(dir, cluster, kubeconfig);
   process.stdout.write(`already running at ${cluster.server} (process ${cluster.pid})\n`);
@@ -164,61 +141,58 @@ async function upWithFiles(
   spawned?: PreloadedProcess,
 ): Promise<number> {
   const stored = dir.read();
-  if (!stored) return tryUp(dir, request, options, report, spawned);
+  if (!stored) return tryUp({ dir, request, options, report }, spawned);
   const named = await pathsOf(await withStoredPaths(request, dir), "input");
   const edits = await chooseEdits(dir, stored, named);
   if (service.start?.rejection !== undefined) {
     // The failure may have been a busy port, from which the cluster must not move.
     const port = stored.port ? { port: stored.port } : {};
-    return tryUp(dir, port, options, report, undefined, edits.ignored);
+    return tryUp({ dir: edits.dir, request: port, options, report });
   }
   try {
-    return await tryUp(dir, request, options, report, spawned, edits.ignored);
+    return await tryUp({ dir: edits.dir, request, options, report }, spawned);
   } catch (error) {
     if (error instanceof ConcurrentStartError || error instanceof RefusedChange || !dir.read())
       throw error;
-    await rejectFaultyEdits(dir, stored, edits);
-    const canDoWithout = edits.optional.some((path) => isRejected(path, dir.path));
+    await rejectFaultyEdits(stored, edits);
+    const canDoWithout = edits.optional.some((path) => isRejected(path, dir));
     if (!canDoWithout || !options.detach) throw error;
     report.warn(error instanceof SpecError ? error.template : (error as Error).message);
   }
   return upWithFiles(dir, request, options, report);
 }
 
-const pendingUp = (
-  dir: DataDir,
-  spec: ResolvedSpec,
-  request: SpecValues,
-  options: LaunchOptions,
-): PendingUp => ({
-  dir,
-  spec,
-  request,
-  detach: options.detach,
-  kubeconfig: options.kubeconfig,
-  checkPortChange: (stored) => checkPortChange(dir, stored, spec, request),
-  reserve: (desired) =>
-    reserveCidrsAndPort(dir, dir.read(), desired, request, options.owner ?? sudoUser()),
-  commandFor: (settings) => upCommand(dir.path, settings, options),
-});
+interface Command {
+  /** Has the edits that the start will leave out. */
+  dir: DataDir;
+  request: SpecValues;
+  options: LaunchOptions;
+  report: Reporter;
+}
 
-async function tryUp(
-  dir: DataDir,
-  request: SpecValues,
-  options: LaunchOptions,
-  report: Reporter,
-  spawned?: PreloadedProcess,
-  ignoredEdits?: IgnoredEdits,
-): Promise<number> {
-  // The checks read the files that the start will read. Only the main process records that choice.
-  using preview = readIgnoredEditsWith(() => ignoredEdits);
+/** A command, and what it means for the cluster that it has found. */
+interface Resolved extends Command {
+  stored: ClusterFile | undefined;
+  /** The request as it is stored, with what the environment and an upgrade add. */
+  changes: SpecValues;
+  desired: ResolvedSpec;
+  upgrade: KubernetesVersion | undefined;
+  /** The record, if the main process runs and responds, and is not upgraded. */
+  running: ClusterFile | undefined;
+  /** Whether that runs in the foreground or as a service, where no command restarts it. */
+  isInForeground: boolean;
+  /** The record, if the start replaces its main process. */
+  replaced: ClusterFile | undefined;
+}
+
+async function resolveCommand(command: Command): Promise<Resolved> {
+  const { dir, request } = command;
   const stored = await readAfterStart(dir);
   if (stored && readMembership(dir))
     await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
-  const reachesMainProcess =
-    stored !== undefined && providerOf(stored).access.reachesMainProcess(stored);
+  const isReached = stored !== undefined && providerOf(stored).access.reachesMainProcess(stored);
   const upgrade = stored && (await upgradeTargetVersion(dir, stored, request.kubernetesVersion));
-  const isUp = reachesMainProcess && !upgrade && (await isRunningAndResponsive(stored));
+  const isUp = isReached && !upgrade && (await isRunningAndResponsive(stored));
   const changes = {
     // A variable is no reason to restart a cluster that runs.
     ...(isUp ? {} : imageCacheSizeFromEnvironment()),
@@ -226,131 +200,170 @@ async function tryUp(
     ...(upgrade && { kubernetesVersion: upgrade }),
   };
   const runState = isUp ? (isSupervised(stored) ? "detached" : "running") : undefined;
-  const desired = resolveLocalSpec(dir, stored, changes, runState);
+  return {
+    ...command,
+    stored,
+    changes,
+    desired: resolveLocalSpec(dir, stored, changes, runState),
+    upgrade,
+    running: isUp ? stored : undefined,
+    isInForeground: runState === "running",
+    replaced: (isUp || upgrade) && isRunning(stored) ? stored : undefined,
+  };
+}
 
-  checkPlatform(desired, options.owner);
-  if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
-  const pending = isUp ? await pendingChanges(dir, stored, desired, changes, options) : [];
-  if (runState === "running" && pending.length > 0)
-    report.warn(
-      `not applying ${pending.join(", ")}: ${clusterTitle(dir)} runs in the foreground or as a service; restart it there`,
-    );
-  if (isUp && (runState === "running" || pending.length === 0))
-    return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
-  const warnings = await checkSpec(dir, stored, desired, changes);
-  const provider = providerForStart(stored, desired);
-  const exitCode = await provider.access.delegateUp(pendingUp(dir, desired, request, options));
-  if (exitCode !== undefined) return exitCode;
-  if (stored) warnings.push(...(await droppedItemWarnings(dir, stored, changes)));
-  if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
-  warnings.forEach(report.warn);
-  const restarts = (isUp || upgrade !== undefined) && isRunning(stored);
-  const verbosity = options.verbosity ?? (restarts ? runningVerbosity(stored) : undefined) ?? 0;
-  const detaches = options.detach || restarts;
-  // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a
-  // node, or if the control plane is loaded in processes of its own.
-  const preloads =
-    detaches && desired.runtime !== "none" && !desired.etcd && !provider.hasControlPlaneProcess;
-  using preloaded =
-    desired.controlPlanes > 1
-      ? undefined
-      : (spawned ?? (preloads ? preloadDetached(dir, verbosity) : undefined));
-  if (restarts && options.kubeconfig) checkWritable(options.kubeconfig);
-  if (restarts) await checkRestartable(dir, stored, desired);
+/** The flags and files for which a running cluster restarts. */
+async function changesToApply(up: Resolved): Promise<string[]> {
+  const { dir, running, desired, changes, options, report } = up;
+  const pending = running ? await pendingChanges(dir, running, desired, changes, options) : [];
+  if (!up.isInForeground || pending.length === 0) return pending;
+  report.warn(
+    `not applying ${pending.join(", ")}: ${clusterTitle(dir)} runs in the foreground or as a service; restart it there`,
+  );
+  return [];
+}
+
+const reserve = (
+  { dir, request, options }: Command,
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+): ResolvedSpec => reserveCidrsAndPort(dir, stored, spec, request, options.owner ?? sudoUser());
+
+/** Resolves with the exit code if the command has run again in the cluster's namespaces. */
+function delegate(up: Resolved): Promise<number | undefined> {
+  const { dir, stored, desired: spec, request, options } = up;
+  return providerForStart(stored, spec).access.delegateUp({
+    dir,
+    spec,
+    request,
+    detach: options.detach,
+    kubeconfig: options.kubeconfig,
+    checkPortChange: (record) => checkPortChange(dir, record, spec, request),
+    reserve: (desired) => reserve(up, dir.read(), desired),
+    commandFor: (settings) => upCommand(dir.path, settings, options),
+  });
+}
+
+const verbosityOf = ({ options, replaced }: Resolved): number =>
+  options.verbosity ?? (replaced && runningVerbosity(replaced)) ?? 0;
+
+/**
+ * Overlaps module loading with the node's preflight checks. That gains nothing without a node, or if
+ * the control plane is loaded in processes of its own.
+ */
+function preload(up: Resolved, spawned?: PreloadedProcess): PreloadedProcess | undefined {
+  const { dir, stored, desired, options, replaced } = up;
+  if (desired.controlPlanes > 1) return undefined;
+  const { hasControlPlaneProcess } = providerForStart(stored, desired);
+  const gainsTime = desired.runtime !== "none" && !desired.etcd && !hasControlPlaneProcess;
+  if (spawned || !gainsTime || !(options.detach || replaced)) return spawned;
+  return preloadDetached(dir, verbosityOf(up));
+}
+
+async function checkMachine(up: Resolved): Promise<NodeFacts | undefined> {
+  const { dir, stored, desired, options, replaced } = up;
+  if (replaced && options.kubeconfig) checkWritable(options.kubeconfig);
+  if (replaced) await checkRestartable(dir, replaced, desired);
   const facts = await checkNode(dir, desired);
   for (const note of await checkData(dir, stored, desired)) process.stdout.write(`${note}\n`);
+  return facts;
+}
 
-  const unreached = restarts
-    ? await (await import("./other-machines.ts")).unreachedMachineNotes(dir, stored, desired)
-    : [];
-  const before = isUp ? await judge(stored) : undefined;
-  const wasWorking = before !== undefined && !hasBrokenComponent(before);
-  const mustStartPods = before
-    ? !before.errors.some(preventsPods)
-    : stored?.server !== undefined && (await changesKubelet(dir, stored, desired));
+/** What the start has to reach, or be undone. It depends on what worked before. */
+type Baseline = Pick<Change, "wasWorking"> & { mustStartPods: boolean };
 
-  const spec = reserveCidrsAndPort(dir, stored, desired, request, options.owner ?? sudoUser());
-  adoptClone(dir);
-  if (facts?.overlay) enableRuntimeFs(dir);
-  if (facts) await recordProxyMode(dir, spec, facts);
-  if (upgrade)
-    process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
-  using _ = restarts ? finishDespiteInterrupt() : undefined;
-  if (isUp) process.stdout.write(`${describeRestart(stored, pending)}\n`);
-  const takenPort =
-    stored?.server && spec.port !== 0 && spec.port !== desired.port ? desired.port : undefined;
+async function baselineOf({ dir, stored, desired, running }: Resolved): Promise<Baseline> {
+  if (!running) {
+    const hasRun = stored?.server !== undefined;
+    return {
+      wasWorking: false,
+      mustStartPods: hasRun && (await changesKubelet(dir, stored, desired)),
+    };
+  }
+  const health = await judge(running);
+  return {
+    wasWorking: !hasBrokenComponent(health),
+    mustStartPods: !health.errors.some(preventsPods),
+  };
+}
+
+function mainProcessOf(up: Resolved, spec: ResolvedSpec, { mustStartPods }: Baseline) {
+  const { stored, desired, options, report, replaced } = up;
+  // From here on, the record says which edits are left out.
+  const dir = new DataDir(up.dir.path);
+  const hasMoved = stored?.server && spec.port !== 0 && spec.port !== desired.port;
   const plan = {
     spec,
     kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored),
-    verbosity,
-    takenPort,
-    ignoredEdits,
+    verbosity: verbosityOf(up),
+    takenPort: hasMoved ? desired.port : undefined,
+    ignoredEdits: up.dir.ignoredEdits,
     mustStartPods,
   };
-  const edited = await editedInputs(spec, dir.path);
-  preview[Symbol.dispose]();
-  let healthCode = 0;
-  const onReady = async (): Promise<void> => {
+  const main = { dir, command: "up" as const, plan, onReady, healthCode: 0 };
+  async function onReady(): Promise<void> {
     // In the foreground, waiting would keep the main process from handling signals.
-    if (detaches) healthCode = await reportHealth(dir, plan.kubeconfig, report);
+    if (options.detach || replaced)
+      main.healthCode = await reportHealth(dir, plan.kubeconfig, report);
     else {
       report.problems(versionProblems(dir.read()!, []));
       await report.ready(dir, plan.kubeconfig);
     }
-  };
-  const main = { dir, command: "up", plan, onReady } as const;
-  if (!restarts) return (await launch(main, stored, detaches, preloaded)) || healthCode;
-  const earlierVerbosity = runningVerbosity(stored) ?? 0;
-  const change = { earlier: stored, earlierVerbosity, edited, wasWorking };
+  }
+  return main;
+}
+
+/** @param pending the flags and files that cause the restart */
+async function replaceMainProcess(
+  up: Resolved,
+  main: MainProcess,
+  { wasWorking }: Baseline,
+  pending: readonly string[],
+  preloaded: PreloadedProcess | undefined,
+): Promise<number> {
+  const { dir, desired, report } = up;
+  const earlier = up.replaced!;
+  const { unreachedMachineNotes } = await import("./other-machines.ts");
+  const unreached = await unreachedMachineNotes(dir, earlier, desired);
+  const edited = await editedInputs(main.plan.spec, dir);
+  const change = { earlier, earlierVerbosity: runningVerbosity(earlier) ?? 0, edited, wasWorking };
+  using _ = finishDespiteInterrupt();
+  if (up.running) process.stdout.write(`${describeRestart(earlier, pending)}\n`);
   const onUnhealthy = (errors: readonly Problem[]): void => report.notReady(dir, errors);
   const code = await restartWithChange(main, change, onUnhealthy, preloaded);
   if (code === 0) unreached.forEach(report.warn);
-  return code || healthCode;
+  return code;
 }
 
-/**
- * Resolves and checks as `up` does, for a service that will replace the main process. Returns
- * warnings, and changes no cluster.
- */
-export async function checkServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
-  const stored = dir.read();
-  checkMayChange(stored);
-  checkNotHalfDeleted(dir);
-  if (stored && request.kubernetesVersion)
-    checkUpgrade(
-      versionOf(stored),
-      request.kubernetesVersion,
-      await fetchPeerVersions(dir, stored),
-    );
-  const changes = await withStoredPaths(request, dir);
-  const spec = resolveLocalSpec(dir, stored, changes);
-  // A service tries all edits, except at the first start of a restored cluster.
-  const isRestored = stored?.restoredFrom !== undefined && stored.server === undefined;
-  const named = await pathsOf(changes, "input");
-  const ignored = isRestored ? await editsToIgnore(stored, dir.path, "restore", named) : undefined;
-  using _ = readIgnoredEditsWith(() => ignored);
-  checkServiceSpec(spec);
-  const warnings = await checkSpec(dir, stored, spec, changes);
-  if (isRunning(stored)) await checkRestartable(dir, stored, spec);
-  await checkNode(dir, spec);
-  await checkData(dir, stored, spec);
-  allocateCidrsAndPort(dir, stored, spec, changes);
-  if (stored) warnings.push(...(await droppedItemWarnings(dir, stored, changes, true)));
-  return warnings;
-}
+async function tryUp(command: Command, spawned?: PreloadedProcess): Promise<number> {
+  const up = await resolveCommand(command);
+  const { dir, options, report, stored, changes, desired } = up;
 
-/**
- * Like `checkServiceStart`, for a service that starts later or on another machine. It rejects only
- * what `up` would reject anywhere.
- */
-export async function checkLaterServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
-  const stored = dir.read();
-  if (stored && request.kubernetesVersion)
-    checkUpgrade(versionOf(stored), request.kubernetesVersion, new Map());
-  const spec = resolveSpec(stored, request, stoppedIn(dir));
-  checkServiceSpec(spec);
-  // Throws if the pod CIDR has no room for the last node.
-  podCidrOf(spec.podCidr, spec.nodes - 1);
-  const dropped = stored ? await droppedItemWarnings(dir, stored, request, true) : [];
-  return [...(await checkSpecForAnyMachine(dir, stored, spec, request)), ...dropped];
+  // The checks, which write nothing.
+  checkPlatform(desired, options.owner);
+  if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
+  const pending = await changesToApply(up);
+  if (up.running && pending.length === 0) return useRunning(up);
+  const warnings = await checkSpec(dir, stored, desired, changes);
+  const exitCode = await delegate(up);
+  if (exitCode !== undefined) return exitCode;
+  if (stored) warnings.push(...(await droppedItemWarnings(dir, stored, changes)));
+  if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
+  warnings.forEach(report.warn);
+  using preloaded = preload(up, spawned);
+  const facts = await checkMachine(up);
+  const baseline = await baselineOf(up);
+
+  // The steps.
+  const spec = reserve(up, stored, desired);
+  adoptClone(dir);
+  if (facts?.overlay) enableRuntimeFs(dir);
+  if (facts) await recordProxyMode(dir, spec, facts);
+  if (up.upgrade)
+    process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${up.upgrade}\n`);
+  const main = mainProcessOf(up, spec, baseline);
+  const code = up.replaced
+    ? await replaceMainProcess(up, main, baseline, pending, preloaded)
+    : await launch(main, stored, options.detach, preloaded);
+  return code || main.healthCode;
 }

@@ -18,7 +18,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { readIgnoredEditsWith } from "../../components/model/paths.ts";
+import type { IgnoredEdits, SpecDir } from "../../components/model/paths.ts";
 import { lockExistingFile } from "../../platform/file-lock.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { removeDefaultAcl } from "../../platform/linux/acl.ts";
@@ -92,15 +92,23 @@ export const processStartTime = (pid: number): string | undefined => identifyPro
 
 export const ownProcess = (): ProcessId => identifyProcess(process.pid)!;
 
-export class DataDir {
+export class DataDir implements SpecDir {
   /** Symlinks are resolved, because the cluster's mounts and processes are matched by this path. */
   readonly path: string;
-  constructor(path: string) {
+  readonly #trial: Pick<SpecDir, "ignoredEdits"> | undefined;
+
+  /** @param trial replaces the record's edits, for the checks of a start that would record others */
+  constructor(path: string, trial?: Pick<SpecDir, "ignoredEdits">) {
+    this.#trial = trial;
     try {
       this.path = realPath(path);
     } catch (e) {
       throw new UsageError(`--data-dir ${path || '""'} can't be used: ${(e as Error).message}`);
     }
+  }
+
+  get ignoredEdits(): IgnoredEdits | undefined {
+    return (this.#trial ?? this.read())?.ignoredEdits;
   }
 
   file(...parts: string[]): string {
@@ -401,8 +409,6 @@ export class DataDir {
     rmSync(this.file("cluster.json"), { force: true });
   }
 }
-
-readIgnoredEditsWith((dataDir) => new DataDir(dataDir).read()?.ignoredEdits);
 
 export function newIdentity(): Pick<ClusterFile, "format" | "id" | "runDir" | "createdAt"> {
   const id = randomBytes(4).toString("hex");

@@ -43,7 +43,7 @@ const record = (fields: object = {}): object => ({
   ...fields,
 });
 
-const inForce = (): string => readFileSync(locatePath(tokens, "input", dir.path), "utf8");
+const inForce = (): string => readFileSync(locatePath(tokens, "input", dir), "utf8");
 const stored = (): Record<string, unknown> =>
   JSON.parse(readFileSync(dir.file("cluster.json"), "utf8"));
 

@@ -80,13 +80,13 @@ test.each<[Partial<ClusterSpec>, string]>([
   [{ kubeletConfig: {}, kubeletArgs: ["config=a.yaml"] }, "use either that or a file"],
   [{ proxyArgs: ["proxy-mode=kernelspace"] }, "proxy.args: invalid value"],
 ])("%j is refused before anything starts", async (settings, message) => {
-  await expect(checkArguments(specOf(settings), root)).rejects.toThrow(message);
+  await expect(checkArguments(specOf(settings), { path: root })).rejects.toThrow(message);
 });
 
 test("a flag that has no effect is a warning", async () => {
-  expect(await checkArguments(specOf({ apiServerArgs: ["watch-cache=false"] }), root)).toEqual([
-    expect.stringContaining("--watch-cache is ignored"),
-  ]);
+  expect(
+    await checkArguments(specOf({ apiServerArgs: ["watch-cache=false"] }), { path: root }),
+  ).toEqual([expect.stringContaining("--watch-cache is ignored")]);
 });
 
 test("arguments add to the cluster's admission plugins and feature gates, and leave other settings alone", async () => {
@@ -119,7 +119,7 @@ test("a node's configuration file is overridden by the cluster's arguments, and 
   writeFileSync(join(root, "kubelet.json"), JSON.stringify(config));
   const published = await expandNodeArguments(
     { kubeletArgs: ["config=kubelet.json", "max-pods=10", "pod-max-pids=20"] },
-    root,
+    { path: root },
     ignore,
   );
   rmSync(join(root, "kubelet.json"));
@@ -156,15 +156,15 @@ test("a moved data directory uses its copy of a missing file, and each replica h
   );
   for (const user of ["first", "second"]) {
     writeFileSync(tokens, `secret,${user},1\n`);
-    await copyInputs(spec, before);
+    await copyInputs(spec, { path: before });
   }
   rmSync(tokens);
   renameSync(before, after);
-  expect(await checkArguments(spec, after)).toEqual([
+  expect(await checkArguments(spec, { path: after })).toEqual([
     expect.stringContaining(`${tokens} is missing; using the copy`),
   ]);
   const options = await configureApiServer(base, apiServerArgsOf(spec), ignore, {
-    dataDir: after,
+    dir: { path: after },
     logSuffix: "-2",
   });
   expect(JSON.stringify(options.tokens)).toContain("second");
@@ -176,11 +176,10 @@ test("the credential providers of an isolated node are not looked for on the mac
     "image-credential-provider-config=/on-node/config.yaml",
     "image-credential-provider-bin-dir=/on-node",
   ];
-  await expect(checkArguments(specOf({ kubeletArgs }), root)).rejects.toThrow("/on-node");
+  await expect(checkArguments(specOf({ kubeletArgs }), { path: root })).rejects.toThrow("/on-node");
   expect(
-    await checkArguments(
-      specOf({ kubeletArgs, perNode: [{ kubeletArgs }], isolateNodes: true }),
-      root,
-    ),
+    await checkArguments(specOf({ kubeletArgs, perNode: [{ kubeletArgs }], isolateNodes: true }), {
+      path: root,
+    }),
   ).toEqual([]);
 });

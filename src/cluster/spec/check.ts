@@ -7,6 +7,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { withFieldInErrors } from "../../components/model/arguments.ts";
 import { clusterFeatures } from "../../components/model/features.ts";
+import type { SpecDir } from "../../components/model/paths.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { openScheduler } from "../../components/scheduler/open.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
@@ -14,15 +15,15 @@ import { apiServerArgsOf, type ClusterSpec, hasNodeArguments } from "../model/sp
 import { copyWarnings } from "./copies.ts";
 
 /** Returns warnings. Throws a UsageError that names the argument. */
-export async function checkArguments(spec: ClusterSpec, dataDir: string): Promise<string[]> {
-  const warnings = await copyWarnings(spec, dataDir);
+export async function checkArguments(spec: ClusterSpec, dir: SpecDir): Promise<string[]> {
+  const warnings = await copyWarnings(spec, dir);
   const warnOf = (component: string) => (warning: string) =>
     void warnings.push(`${component}: ${warning}`);
   if (spec.apiServerArgs?.length) {
     const base = { ...clusterFeatures(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
     const { configureApiServer } = await import("../../components/apiserver/configure.ts");
     const warn = warnOf("kube-apiserver");
-    const opening = configureApiServer(base, apiServerArgsOf(spec), warn, { dataDir });
+    const opening = configureApiServer(base, apiServerArgsOf(spec), warn, { dir });
     const opened = await opening.catch((error: Error) => {
       // The file may be one that only an isolated node has. The API server checks it when it starts
       // there.
@@ -40,7 +41,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   if (args?.length || config) {
     const create = await openScheduler(
       { ...clusterFeatures(spec), transport: {} as ApiTransport },
-      { args, config, cluster: spec, dataDir, warn: warnOf("kube-scheduler") },
+      { args, config, cluster: spec, dir, warn: warnOf("kube-scheduler") },
     );
     // The scheduler validates its profiles when it is constructed, and calls the API only once it
     // is started.
@@ -53,7 +54,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   if (hasNodeArguments(spec)) {
     const { configureNode, expandNodeArguments } = await import("./node-arguments.ts");
     await configureNode(
-      [await expandNodeArguments(spec, dataDir, warnOf("node")), withoutNodeFiles],
+      [await expandNodeArguments(spec, dir, warnOf("node")), withoutNodeFiles],
       spec,
       warnOf("node"),
     );

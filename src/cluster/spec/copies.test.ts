@@ -39,22 +39,22 @@ afterEach(async () => {
 });
 
 async function start(occasion: Occasion, named: string[] = [], settings = spec): Promise<void> {
-  data.set({ ignoredEdits: await editsToIgnore(settings, dir, occasion, named) });
+  data.set({ ignoredEdits: await editsToIgnore(settings, data, occasion, named) });
 }
 
 async function startThenEdit(before: string, after: string): Promise<void> {
   writeFileSync(file, before);
-  await copyInputs(spec, dir);
+  await copyInputs(spec, data);
   writeFileSync(file, after);
 }
 
-const inForce = (): string => readFileSync(locatePath(file, "input", dir), "utf8");
+const inForce = (): string => readFileSync(locatePath(file, "input", data), "utf8");
 
 test("a rejected edit stays out of later starts, until the file changes again", async () => {
   await startThenEdit("good", "bad");
   rejectEdits(data, [file]);
   await start("request");
-  await copyInputs(spec, dir);
+  await copyInputs(spec, data);
   expect(inForce()).toBe("good");
   writeFileSync(file, "better");
   expect(inForce()).toBe("better");
@@ -79,7 +79,7 @@ test.each(["request", "crash", "restore"] as const)(
   },
 );
 
-const toReread = (): Promise<string[]> => inputsToReread(spec, dir, data.read()?.ignoredEdits);
+const toReread = (): Promise<string[]> => inputsToReread(spec, data, data.read()?.ignoredEdits);
 
 test("a repaired file is read again if the cluster was started with its copy", async () => {
   await startThenEdit("good", "bad");
@@ -119,10 +119,10 @@ test("a new file in a configuration directory is an edit", async () => {
   const configDir = join(dir, "kubelet.d");
   const withDir = { kubeletArgs: [`config-dir=${configDir}`] };
   mkdirSync(configDir);
-  await copyInputs(withDir, dir);
-  expect(await editedInputs(withDir, dir)).toEqual([]);
+  await copyInputs(withDir, data);
+  expect(await editedInputs(withDir, data)).toEqual([]);
   writeFileSync(join(configDir, "a.conf"), "");
-  expect(await editedInputs(withDir, dir)).toEqual([configDir]);
+  expect(await editedInputs(withDir, data)).toEqual([configDir]);
 });
 
 test("a file that a kind node mounts is not deferred", async () => {

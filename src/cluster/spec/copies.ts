@@ -13,6 +13,7 @@ import {
   onMachine,
   originalOf,
   SPEC_FILES_DIR,
+  type SpecDir,
 } from "../../components/model/paths.ts";
 import { writeDurable } from "../../platform/files.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -22,14 +23,14 @@ import { tryReadDir } from "../model/state-dir.ts";
 import { pathsOf } from "./files.ts";
 
 /** Returns a warning for each input file whose copy is used instead. */
-export async function copyWarnings(spec: SpecSettings, dataDir: string): Promise<string[]> {
+export async function copyWarnings(spec: SpecSettings, dir: SpecDir): Promise<string[]> {
   return (await pathsOf(spec, "input")).flatMap((path) => {
-    const original = resolve(dataDir, path);
-    const copy = copyOf(path, dataDir);
+    const original = resolve(dir.path, path);
+    const copy = copyOf(path, dir.path);
     if (!existsSync(copy)) return [];
     const instead = `using the copy from an earlier start, ${copy}`;
     if (!existsSync(original)) return `${original} is missing; ${instead}`;
-    if (!isRejected(path, dataDir)) return [];
+    if (!isRejected(path, dir)) return [];
     return `${original} has an edit that was not applied; ${instead}. To try the file again, repeat its argument`;
   });
 }
@@ -41,11 +42,11 @@ export function differsFromCopy(path: string, dataDir: string): boolean {
 }
 
 /** Whether the next start would read other content than the last one copied. */
-export const isEdited = (path: string, dataDir: string): boolean =>
-  differsFromCopy(path, dataDir) && !isRejected(path, dataDir);
+export const isEdited = (path: string, dir: SpecDir): boolean =>
+  differsFromCopy(path, dir.path) && !isRejected(path, dir);
 
-export const editedInputs = async (spec: SpecSettings, dataDir: string): Promise<string[]> =>
-  (await pathsOf(spec, "input")).filter((path) => isEdited(path, dataDir));
+export const editedInputs = async (spec: SpecSettings, dir: SpecDir): Promise<string[]> =>
+  (await pathsOf(spec, "input")).filter((path) => isEdited(path, dir));
 
 function wasStartedWithCopy(recorded: IgnoredEdits | undefined, path: string): boolean {
   const edit = recorded?.[copyNameOf(path)];
@@ -58,13 +59,13 @@ function wasStartedWithCopy(recorded: IgnoredEdits | undefined, path: string): b
  */
 export async function inputsToReread(
   spec: SpecSettings,
-  dataDir: string,
+  dir: SpecDir,
   recorded: IgnoredEdits | undefined,
 ): Promise<string[]> {
   return (await pathsOf(spec, "input")).filter(
     (path) =>
-      isEdited(path, dataDir) ||
-      (wasStartedWithCopy(recorded, path) && existsSync(originalOf(path, dataDir))),
+      isEdited(path, dir) ||
+      (wasStartedWithCopy(recorded, path) && existsSync(originalOf(path, dir.path))),
   );
 }
 
@@ -108,19 +109,19 @@ export type Occasion = "request" | "crash" | "restore" | "fallback";
 async function editToIgnore(
   spec: SpecSettings,
   path: string,
-  dataDir: string,
+  dir: SpecDir,
   occasion: Occasion,
 ): Promise<IgnoredEdit | undefined> {
-  const earlier = isRejected(path, dataDir) ? ignoredEditOf(path, dataDir) : undefined;
+  const earlier = isRejected(path, dir) ? ignoredEditOf(path, dir) : undefined;
   if (earlier && (!earlier.isDeferred || occasion === "crash"))
     return { digest: earlier.digest, isDeferred: earlier.isDeferred };
-  if (occasion === "request" || !differsFromCopy(path, dataDir)) return undefined;
-  if (occasion === "fallback") return ignoreEdit(path, dataDir, false);
-  if (await isReadInPlace(spec, resolve(dataDir, path))) return undefined;
-  if (occasion === "restore") return ignoreEdit(path, dataDir, false);
-  return isCertificateOrKey(originalOf(path, dataDir))
+  if (occasion === "request" || !differsFromCopy(path, dir.path)) return undefined;
+  if (occasion === "fallback") return ignoreEdit(path, dir.path, false);
+  if (await isReadInPlace(spec, resolve(dir.path, path))) return undefined;
+  if (occasion === "restore") return ignoreEdit(path, dir.path, false);
+  return isCertificateOrKey(originalOf(path, dir.path))
     ? undefined
-    : ignoreEdit(path, dataDir, true);
+    : ignoreEdit(path, dir.path, true);
 }
 
 /**
@@ -129,13 +130,13 @@ async function editToIgnore(
  */
 export async function editsToIgnore(
   spec: SpecSettings,
-  dataDir: string,
+  dir: SpecDir,
   occasion: Occasion,
   named: readonly string[] = [],
 ): Promise<IgnoredEdits | undefined> {
   const edits: Record<string, IgnoredEdit> = {};
   for (const path of await pathsOf(spec, "input")) {
-    const edit = !named.includes(path) && (await editToIgnore(spec, path, dataDir, occasion));
+    const edit = !named.includes(path) && (await editToIgnore(spec, path, dir, occasion));
     if (edit) edits[copyNameOf(path)] = edit;
   }
   return Object.keys(edits).length > 0 ? edits : undefined;
@@ -171,12 +172,12 @@ export function copyDurably(from: string, to: string): void {
 /** Copies the spec's input files into the data directory, except for rejected edits. */
 export async function copyInputs(
   spec: SpecSettings,
-  dataDir: string,
+  dir: SpecDir,
   except: readonly string[] = [],
 ): Promise<void> {
   for (const path of await pathsOf(spec, "input"))
-    if (!except.includes(path) && !isRejected(path, dataDir))
-      copyDurably(originalOf(path, dataDir), copyOf(path, dataDir));
+    if (!except.includes(path) && !isRejected(path, dir))
+      copyDurably(originalOf(path, dir.path), copyOf(path, dir.path));
 }
 
 /** Deletes the copies of files that the spec no longer names. */

@@ -8,7 +8,7 @@ import {
 } from "../../components/model/arguments.ts";
 import { clusterFeatures, type FeatureSpec } from "../../components/model/features.ts";
 import { gateWarnings } from "../../components/model/gate-warnings.ts";
-import { locatePaths } from "../../components/model/paths.ts";
+import { locatePaths, type SpecDir } from "../../components/model/paths.ts";
 import { proxyFlags } from "../../components/proxy/flags.ts";
 import { schedulerFlags } from "../../components/scheduler/flags.ts";
 import type { SpecSettings } from "../model/spec.ts";
@@ -19,7 +19,7 @@ import type { SpecSettings } from "../model/spec.ts";
  */
 export async function flagWarnings(
   spec: SpecSettings & FeatureSpec,
-  dataDir: string,
+  dir: SpecDir,
 ): Promise<string[]> {
   const components: [
     ComponentFlags,
@@ -42,7 +42,7 @@ export async function flagWarnings(
     try {
       await resolveArguments(
         flags,
-        await expandConfig(flags, locatePaths(flags, args, dataDir), config, warn),
+        await expandConfig(flags, locatePaths(flags, args, dir), config, warn),
         spec,
         warn,
       );

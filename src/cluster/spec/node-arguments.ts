@@ -6,7 +6,7 @@ import {
   withFieldInErrors,
 } from "../../components/model/arguments.ts";
 import type { FeatureSpec } from "../../components/model/features.ts";
-import { locatePaths } from "../../components/model/paths.ts";
+import { locatePaths, type SpecDir } from "../../components/model/paths.ts";
 import { configureProxy, proxyFlags, proxyModeOf } from "../../components/proxy/flags.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 
@@ -18,7 +18,7 @@ export type NodeArguments = Pick<ClusterSpec, "kubeletArgs" | "proxyArgs">;
  */
 export async function expandNodeArguments(
   spec: NodeArguments & Pick<ClusterSpec, "kubeletConfig" | "proxyConfig">,
-  dataDir: string,
+  dir: SpecDir,
   warn: Warn,
 ): Promise<NodeArguments> {
   const expand = (
@@ -27,7 +27,7 @@ export async function expandNodeArguments(
     inline: object | undefined,
   ) =>
     withFieldInErrors(c, () =>
-      expandConfig(c, locatePaths(c, args ?? [], dataDir), inline, warn, { checksFields: true }),
+      expandConfig(c, locatePaths(c, args ?? [], dir), inline, warn, { checksFields: true }),
     );
   return {
     kubeletArgs: await expand(kubeletFlags, spec.kubeletArgs, spec.kubeletConfig),

@@ -11,7 +11,7 @@ import type { ClusterSpec } from "../model/spec.ts";
 
 export async function portSettingsOf(
   spec: ClusterSpec,
-  { dataDir = "." }: Files,
+  { dir = { path: "." } }: Files,
 ): Promise<Record<"kube-controller-manager" | "kube-scheduler", PortSettings>> {
   // Discard warnings here, because they are already logged when each component is configured.
   const resolvePortSettings = async (
@@ -20,7 +20,7 @@ export async function portSettingsOf(
   ): Promise<PortSettings> =>
     settingsOf(
       portOptions,
-      (await resolveArguments(flags, locatePaths(flags, args, dataDir), spec, () => {})).values,
+      (await resolveArguments(flags, locatePaths(flags, args, dir), spec, () => {})).values,
     );
   return {
     "kube-controller-manager": await resolvePortSettings(

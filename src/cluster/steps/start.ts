@@ -60,11 +60,7 @@ export async function beginStart(
   const desired = withSpec(previous, spec);
   // The command has printed the warnings already.
   const nodeArguments = hasNodeArguments(spec)
-    ? await (await import("../spec/node-arguments.ts")).expandNodeArguments(
-        spec,
-        dir.path,
-        () => {},
-      )
+    ? await (await import("../spec/node-arguments.ts")).expandNodeArguments(spec, dir, () => {})
     : {};
   const state = {
     encryptionKey: prepareEncryption(spec, dir),

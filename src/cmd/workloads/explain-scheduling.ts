@@ -88,7 +88,7 @@ const warn = (text: string): void => void process.stderr.write(`kubun: warning: 
 
 /** The configuration that `up` gave the scheduler, if the server is a cluster of this machine. */
 async function savedConfiguration(server: string): Promise<SchedulerOptions["configuration"]> {
-  const { cluster, path } =
+  const { cluster, path = "." } =
     knownClusters().find((each) => each.state === "running" && each.cluster?.server === server) ??
     {};
   if (!cluster) return {};
@@ -98,7 +98,12 @@ async function savedConfiguration(server: string): Promise<SchedulerOptions["con
     warn("the scheduler has plugins, which are left out: pass its --config and --plugin");
     return {};
   }
-  const options = { args, cluster, dataDir: path, warn: () => undefined };
+  const options = {
+    args,
+    cluster,
+    dir: { path, ignoredEdits: cluster.ignoredEdits },
+    warn: () => undefined,
+  };
   try {
     return (await configureScheduler(cluster.schedulerConfig, options)).configuration;
   } catch (error) {

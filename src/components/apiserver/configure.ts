@@ -33,10 +33,10 @@ export function configureApiServer(
   base: ApiServerBase,
   args: readonly string[],
   warn: Warn,
-  { dataDir = ".", logSuffix = "" }: Files = {},
+  { dir = { path: "." }, logSuffix = "" }: Files = {},
 ): Promise<Partial<ApiServerOptions>> {
   const located = mapPaths(apiServerFlags, args, (path, use) =>
-    withSuffix(locatePath(path, use, dataDir), use === "output" ? logSuffix : ""),
+    withSuffix(locatePath(path, use, dir), use === "output" ? logSuffix : ""),
   );
   return withFieldInErrors(apiServerFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(

@@ -2,10 +2,11 @@
 
 import { logger } from "../../platform/log.ts";
 import type { FeatureSpec } from "./features.ts";
+import type { SpecDir } from "./paths.ts";
 
 export interface Files {
   /** The base of relative paths. Defaults to the working directory. */
-  dataDir?: string | undefined;
+  dir?: SpecDir | undefined;
   /** Added to the name of the audit log, which replicas on one machine can't share. */
   logSuffix?: string | undefined;
 }

@@ -88,49 +88,37 @@ export interface IgnoredEdit {
 /** By the name of the copy. */
 export type IgnoredEdits = Readonly<Record<string, IgnoredEdit>>;
 
-let readIgnoredEdits = (_dataDir: string): IgnoredEdits | undefined => undefined;
-
-/**
- * Says where they are found: in the cluster's record, or in the plan of a start that is being
- * checked. Disposing of the result restores the previous reader.
- */
-export function readIgnoredEditsWith(reader: typeof readIgnoredEdits): Disposable {
-  const previous = readIgnoredEdits;
-  readIgnoredEdits = reader;
-  return {
-    [Symbol.dispose]() {
-      if (readIgnoredEdits === reader) readIgnoredEdits = previous;
-    },
-  };
+/** Where stored paths are resolved. A cluster's `DataDir` is one. */
+export interface SpecDir {
+  readonly path: string;
+  /** Those in the cluster's record, or those of a start that is being checked. */
+  readonly ignoredEdits?: IgnoredEdits | undefined;
 }
 
 /** The file may have been edited again since. */
-export const ignoredEditOf = (path: string, dataDir: string): IgnoredEdit | undefined =>
-  readIgnoredEdits(dataDir)?.[copyNameOf(path)];
+export const ignoredEditOf = (path: string, dir: SpecDir): IgnoredEdit | undefined =>
+  dir.ignoredEdits?.[copyNameOf(path)];
 
 /** Whether an input file still has the edit that was rejected or deferred. */
-export function isRejected(path: string, dataDir: string): boolean {
-  const digest = ignoredEditOf(path, dataDir)?.digest;
-  return digest !== undefined && digest === digestOf(originalOf(path, dataDir));
+export function isRejected(path: string, dir: SpecDir): boolean {
+  const digest = ignoredEditOf(path, dir)?.digest;
+  return digest !== undefined && digest === digestOf(originalOf(path, dir.path));
 }
 
 /**
  * Resolves a stored path against the data directory. If an input file is missing on this machine,
  * or has a rejected edit, returns its copy in spec-files/.
  */
-export function locatePath(path: string, use: PathUse, dataDir: string): string {
-  const original = originalOf(path, dataDir);
-  const copy = copyOf(path, dataDir);
+export function locatePath(path: string, use: PathUse, dir: SpecDir): string {
+  const original = originalOf(path, dir.path);
+  const copy = copyOf(path, dir.path);
   if (use !== "input" || !existsSync(copy)) return original;
-  return existsSync(original) && !isRejected(path, dataDir) ? original : copy;
+  return existsSync(original) && !isRejected(path, dir) ? original : copy;
 }
 
 /** Applies `locatePath` to the paths in arguments. */
-export const locatePaths = (
-  c: ComponentFlags,
-  args: readonly string[],
-  dataDir: string,
-): string[] => mapPaths(c, args, (path, use) => locatePath(path, use, dataDir));
+export const locatePaths = (c: ComponentFlags, args: readonly string[], dir: SpecDir): string[] =>
+  mapPaths(c, args, (path, use) => locatePath(path, use, dir));
 
 /** Inserts the suffix before the file's extension. */
 export const withSuffix = (path: string, suffix: string): string =>

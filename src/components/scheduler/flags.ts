@@ -54,9 +54,14 @@ export async function readProfiles(
  */
 export function configureScheduler(
   inline: object | undefined,
-  { args: given = [], cluster = {}, dataDir = ".", warn = warnAs("kube-scheduler") }: UserArguments,
+  {
+    args: given = [],
+    cluster = {},
+    dir = { path: "." },
+    warn = warnAs("kube-scheduler"),
+  }: UserArguments,
 ): ReturnType<typeof readProfiles> {
-  const args = locatePaths(schedulerFlags, given, dataDir);
+  const args = locatePaths(schedulerFlags, given, dir);
   return withFieldInErrors(schedulerFlags, async () => {
     const expanded = await expandConfig(schedulerFlags, args, inline, warn);
     const { values, settings } = await resolveArguments(schedulerFlags, expanded, cluster, warn);

@@ -66,7 +66,7 @@ const listen = [{ host: host.address, port: host.port }];
 const context: ManifestContext = {
   host,
   pki,
-  options: { group: new ComponentGroup(), listen, dataDir: root, electionIdentity: "n1" },
+  options: { group: new ComponentGroup(), listen, dir: { path: root }, electionIdentity: "n1" },
 };
 const apiServer = apiServerCommand({
   get store() {
@@ -269,7 +269,7 @@ for (const { name, command, definition, refused, asCommand, asManifest } of case
         name,
         args: manifestOf(name, words),
         host,
-        dataDir: root,
+        dir: { path: root },
       });
       const ofCommand = await resolveFlags(definition, parseFlags(command, commandLine));
       expect(ofManifest.texts).toEqual(ofCommand.texts);

@@ -137,7 +137,7 @@ class ManifestPlane {
     if (name === "etcd" || !pod || this.units[name].failure) return;
     const { host, options } = this.#context;
     const hasOwnEtcd = this.#builtInStore !== undefined;
-    this.#edits?.follow({ name, pod, host, dataDir: options.dataDir, hasOwnEtcd });
+    this.#edits?.follow({ name, pod, host, dataDir: options.dir.path, hasOwnEtcd });
   }
 
   /** Opens etcd's ports, which the start does not need, and applies changes from now on. */

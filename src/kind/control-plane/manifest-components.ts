@@ -30,7 +30,7 @@ import { checkInCluster } from "../../components/apiserver/configure.ts";
 import { controllerManagerFromFlags } from "../../components/controller-manager/command-line.ts";
 import type { ControllerOptions } from "../../components/controller-manager/open.ts";
 import { expandConfig } from "../../components/model/arguments.ts";
-import { withSuffix } from "../../components/model/paths.ts";
+import { type SpecDir, withSuffix } from "../../components/model/paths.ts";
 import { schedulerFromFlags } from "../../components/scheduler/command-line.ts";
 import { schedulerFlags } from "../../components/scheduler/flags.ts";
 import type {
@@ -55,7 +55,7 @@ export interface ManifestContext {
   host: ControlPlaneHost;
   /** The cluster's own keys, for the flags that a manifest leaves out. */
   pki: PlanePki;
-  options: ControlPlaneOptions & { dataDir: string; electionIdentity: string };
+  options: ControlPlaneOptions & { dir: SpecDir; electionIdentity: string };
   /** Set while the built-in API server runs. */
   server?: BuiltInApiServer | undefined;
 }
@@ -105,7 +105,7 @@ function apiServerDefaults({ host, options }: ManifestContext): string[] {
     NO_METRICS_API,
     `storage-media-type=${storageOptions(cluster).storageMediaType}`,
     ...(cluster.encryptionKey
-      ? [`${ENCRYPTION_ARGUMENT}=${join(options.dataDir, ENCRYPTION_FILE)}`]
+      ? [`${ENCRYPTION_ARGUMENT}=${join(options.dir.path, ENCRYPTION_FILE)}`]
       : []),
     // In the manifest, an argument of the spec replaces kubeadm's, but for `kubun up` it adds to it.
     ...(isInSpec("service-account-key-file")
@@ -169,7 +169,7 @@ export async function startApiServer(
   group: ComponentGroup,
 ): Promise<StartedComponent> {
   const { host, options } = context;
-  const source = { name: "kube-apiserver", args, host, dataDir: options.dataDir } as const;
+  const source = { name: "kube-apiserver", args, host, dir: options.dir } as const;
   const flags = await readManifestFlags(source, apiServerDefaults(context));
   const auditLog = flags.values["audit-log-path"];
   checkInCluster(settingsOf(apiServerOptions, flags.values).authorizationModes, auditLog);
@@ -340,7 +340,7 @@ export async function startControllerManager(
 ): Promise<StartedComponent> {
   const name = "kube-controller-manager";
   const { host, options } = context;
-  const flags = await readManifestFlags({ name, args, host, dataDir: options.dataDir });
+  const flags = await readManifestFlags({ name, args, host, dir: options.dir });
   const values = onNode(flags.values, name, host);
   const ofCluster = await clusterControllerOptions(host.cluster, options);
   const complete = (fromFlags: ControllerOptions) =>
@@ -369,7 +369,7 @@ export async function startScheduler(
   );
   // As upstream, the kubeconfig of the configuration file replaces the flag's.
   const ofFlag = args.take("kubeconfig");
-  const flags = await readManifestFlags({ name, args, host, dataDir: options.dataDir }, defaults);
+  const flags = await readManifestFlags({ name, args, host, dir: options.dir }, defaults);
   const path = flags.values.kubeconfig || ofFlag;
   const values = onNode({ ...flags.values, kubeconfig: path ? args.pathOf(path) : "" }, name, host);
   const component = await startElected(name, context, group, (elected) =>

@@ -21,7 +21,13 @@ import {
 } from "../../components/model/definition.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { parseAllFlags } from "../../components/model/parse-flags.ts";
-import { isRejected, locatePath, mapPaths, type PathUse } from "../../components/model/paths.ts";
+import {
+  isRejected,
+  locatePath,
+  mapPaths,
+  type PathUse,
+  type SpecDir,
+} from "../../components/model/paths.ts";
 import { ignoredProcessFlags } from "../../components/model/process-flags.ts";
 import { notEnforced } from "../../components/model/unused-flags.ts";
 import { schedulerDefinition } from "../../components/scheduler/command-line.ts";
@@ -55,7 +61,7 @@ export interface ManifestSource<N extends OpenedName = OpenedName> {
   name: N;
   args: ManifestArguments;
   host: ControlPlaneHost;
-  dataDir: string;
+  dir: SpecDir;
 }
 
 const tableOf = (name: OpenedName): ComponentFlags => ({
@@ -84,12 +90,12 @@ export function inputFilesOf(source: ManifestSource): string[] {
 
 /** Replaces the paths of an argument by those at which this process finds the files. */
 function locate(argument: string, source: ManifestSource): string[] {
-  const { name, args, host, dataDir } = source;
+  const { name, args, host, dir } = source;
   const [flag, value = ""] = splitArgument(argument);
   if (flag === "service-account-signing-endpoint" && value.startsWith("/"))
     return [`${flag}=${args.pathOf(value)}`];
   const inSpec = machineArgumentsOf(source).filter((each) => flagOf(each) === flag);
-  const onMachine = (path: string, use: PathUse): string => locatePath(path, use, dataDir);
+  const onMachine = (path: string, use: PathUse): string => locatePath(path, use, dir);
   if (inSpec.includes(argument)) return mapPaths(tableOf(name), [argument], onMachine);
   let isMissing = false;
   const located = mapPaths(tableOf(name), [argument], (path, use) => {
@@ -102,7 +108,7 @@ function locate(argument: string, source: ManifestSource): string[] {
   // A clone lacks the mounts of its source, and has a copy of each file that the spec names.
   const isFromSpec = isMissing && host.cluster.restoredFrom && inSpec.length > 0;
   // A mount shows the user's file, also after the cluster has rejected an edit of it.
-  const usesCopy = inSpec.some((each) => isRejected(splitArgument(each)[1] ?? "", dataDir));
+  const usesCopy = inSpec.some((each) => isRejected(splitArgument(each)[1] ?? "", dir));
   return isFromSpec || usesCopy ? mapPaths(tableOf(name), inSpec, onMachine) : located;
 }
 

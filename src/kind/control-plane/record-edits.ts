@@ -80,7 +80,7 @@ function editsOf({
     removedFlags: usual.rest.map(flagOf).filter((flag) => !valuesOf(args, flag)),
     volumes: volumes.filter((each) => !isUsualVolume(each)),
     volumeMounts: (container.volumeMounts ?? []).filter((each) => !isUsualMount(each)),
-    files: inputFilesOf({ name, args, host, dataDir }),
+    files: inputFilesOf({ name, args, host, dir: { path: dataDir } }),
   };
   const servers = args.take("etcd-servers");
   const isOwnEtcd = hasOwnEtcd && servers?.split(",").every((url) => isOwnEtcdUrl(url, host));

@@ -1,8 +1,11 @@
 // The flags of `kubun install up`, for a service that runs in another directory.
 import { kebabCase } from "../../../api/options/settings.ts";
 import { checkServiceSpec } from "../../../cluster/lifecycle/checks.ts";
+import {
+  checkLaterServiceStart,
+  checkServiceStart,
+} from "../../../cluster/lifecycle/service/checks.ts";
 import { workingDirOf } from "../../../cluster/lifecycle/service/service.ts";
-import { checkLaterServiceStart, checkServiceStart } from "../../../cluster/lifecycle/up.ts";
 import type { DataDir } from "../../../cluster/model/data-dir.ts";
 import { settingRows } from "../../../cluster/model/spec.ts";
 import { absolutePath } from "../../../cluster/model/stored-path.ts";

@@ -1,0 +1,71 @@
+import { versionOf } from "../../../components/model/features.ts";
+import { checkNotHalfDeleted } from "../../model/change.ts";
+import { DataDir, isRunning } from "../../model/data-dir.ts";
+import { podCidrOf } from "../../model/node-layout.ts";
+import type { SpecValues } from "../../model/spec.ts";
+import { checkMayChange } from "../../model/sudo.ts";
+import { checkUpgrade } from "../../model/upgrade.ts";
+import { editsToIgnore } from "../../spec/copies.ts";
+import { pathsOf } from "../../spec/files.ts";
+import { resolveSpec } from "../../spec/resolve.ts";
+import { allocateCidrsAndPort } from "../allocate.ts";
+import { stoppedIn } from "../change-commands.ts";
+import {
+  checkData,
+  checkNode,
+  checkRestartable,
+  checkServiceSpec,
+  checkSpec,
+  checkSpecForAnyMachine,
+} from "../checks.ts";
+import { droppedItemWarnings } from "../dropped-items.ts";
+import { resolveLocalSpec } from "../launch.ts";
+import { withStoredPaths } from "../up.ts";
+import { fetchPeerVersions } from "../version.ts";
+
+/**
+ * Resolves and checks as `up` does, for a service that will replace the main process. Returns
+ * warnings, and changes no cluster.
+ */
+export async function checkServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
+  const stored = dir.read();
+  checkMayChange(stored);
+  checkNotHalfDeleted(dir);
+  if (stored && request.kubernetesVersion)
+    checkUpgrade(
+      versionOf(stored),
+      request.kubernetesVersion,
+      await fetchPeerVersions(dir, stored),
+    );
+  const changes = await withStoredPaths(request, dir);
+  const spec = resolveLocalSpec(dir, stored, changes);
+  // A service tries all edits, except at the first start of a restored cluster.
+  const isRestored = stored?.restoredFrom !== undefined && stored.server === undefined;
+  const named = await pathsOf(changes, "input");
+  const ignoredEdits = isRestored ? await editsToIgnore(stored, dir, "restore", named) : undefined;
+  const chosen = new DataDir(dir.path, { ignoredEdits });
+  checkServiceSpec(spec);
+  const warnings = await checkSpec(chosen, stored, spec, changes);
+  if (isRunning(stored)) await checkRestartable(dir, stored, spec);
+  await checkNode(chosen, spec);
+  await checkData(chosen, stored, spec);
+  allocateCidrsAndPort(dir, stored, spec, changes);
+  if (stored) warnings.push(...(await droppedItemWarnings(dir, stored, changes, true)));
+  return warnings;
+}
+
+/**
+ * Like `checkServiceStart`, for a service that starts later or on another machine. It rejects only
+ * what `up` would reject anywhere.
+ */
+export async function checkLaterServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
+  const stored = dir.read();
+  if (stored && request.kubernetesVersion)
+    checkUpgrade(versionOf(stored), request.kubernetesVersion, new Map());
+  const spec = resolveSpec(stored, request, stoppedIn(dir));
+  checkServiceSpec(spec);
+  // Throws if the pod CIDR has no room for the last node.
+  podCidrOf(spec.podCidr, spec.nodes - 1);
+  const dropped = stored ? await droppedItemWarnings(dir, stored, request, true) : [];
+  return [...(await checkSpecForAnyMachine(dir, stored, spec, request)), ...dropped];
+}
