@@ -88,3 +88,15 @@ export async function playScenario(
   await succeed(shell, check, history);
   expect(await succeed(shell, LEFTOVERS), history).toBe("");
 }
+
+/**
+ * A script that runs a command until its first such system call on a path, and then signals it. It
+ * ends once the signal has arrived. The PID is in signaled.pid, and the output in signaled.log.
+ */
+export function signalAt(signal: "KILL" | "STOP", line: string, call: string, path = ""): string {
+  const filter = `-e trace=${call} -e inject=${call}:signal=${signal}:when=1 ${path && `-P ${path}`}`;
+  return `: >trace
+    strace -o trace ${filter} sh -c 'echo $$ >signaled.pid; exec ${line}' >signaled.log 2>&1 &
+    until grep -qE '(stopped|killed) by SIG|exited with' trace; do sleep 0.01; done
+    grep -q 'by SIG${signal}' trace || { cat signaled.log; false; }`;
+}
