@@ -83,7 +83,9 @@ async function repairReplicas(
   using _locks = lockMembers(paths);
   const members: SalvageResult[] = [];
   for (const path of paths) members.push(await salvage(path));
-  const intact = members.filter(isIntact);
+  // A copy of a member's directory is not another member.
+  const byMember = Map.groupBy(members.filter(isIntact), ({ identity }) => identity!.memberId);
+  const intact = Array.from(byMember.values(), (copies) => mostRecent(copies)!);
   // After an interrupted repair, intact members can have different etcd cluster IDs.
   const clusterIds = new Set(intact.map(({ identity }) => identity!.clusterId));
   const toJoin = isEtcdScalingUp(dir)

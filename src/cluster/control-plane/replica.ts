@@ -22,6 +22,7 @@ import { distributionOf } from "../model/distribution.ts";
 import { storeQuotaBytes } from "../model/etcd-settings.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { hasWal } from "../model/members.ts";
+import { remedy } from "../model/remedy.ts";
 import type { Progress } from "../processes/progress.ts";
 import {
   type ComponentStatus,
@@ -98,6 +99,15 @@ async function openMember(
   void stopRequested.then(() => abort.abort());
   const store = isJoining ? await joinStore(createStore, abort.signal) : await createStore();
   if (!isJoining) await store.start();
+  const { peerUrls = [] } = store.member.state.membership.get(store.member.identity.memberId) ?? {};
+  const owner = plane.hosts.findIndex((host) => peerUrls.includes(memberUrl(host)));
+  // No peer would ever answer it, and it must not vote in the other's name.
+  if (owner >= 0 && owner !== plane.index) {
+    await store.stop();
+    throw new Error(
+      `${dataDir} has the etcd data of ${replicaName(owner)}: run ${remedy("down", dir)}, and then ${remedy("etcd repair", dir)}`,
+    );
+  }
   certificate.onRenewed((pair) => store.useCertificate(pair));
   if (!isScalingUp || plane.index > 0) return { store, builtIn: store };
   const membersAdded = addEtcdMembers(store, plane.hosts.map(memberUrl), dir, abort.signal);
