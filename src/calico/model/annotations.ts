@@ -38,10 +38,13 @@ const EXCLUDED_INTERFACES =
 /** The interfaces of pods and tunnels in the clusters of `kubun up`. */
 const CLUSTER_INTERFACES = /^c([viw]6?-[0-9a-f]{8}|[0-9a-f]{8}[0-9a-z]{6})$/;
 
+export const isVirtualInterface = (name: string): boolean =>
+  EXCLUDED_INTERFACES.test(name) || CLUSTER_INTERFACES.test(name);
+
 /** The value of the `Interfaces` annotation, which HostEndpoint templates read. */
 export function interfacesAnnotation(links: Iterable<ListedLink>): string {
   const interfaces = [...links]
-    .filter(({ ifname }) => !EXCLUDED_INTERFACES.test(ifname) && !CLUSTER_INTERFACES.test(ifname))
+    .filter(({ ifname }) => !isVirtualInterface(ifname))
     .map(({ ifname, addr_info }) => {
       const addresses = addr_info.filter(({ scope }) => scope === "global").map((a) => a.local);
       return { name: ifname, ...(addresses.length > 0 ? { addresses } : {}) };

@@ -12,7 +12,7 @@ test("the variables of calico.yaml are accepted, and those of missing features a
     FELIX_FAILSAFEINBOUNDHOSTPORTS: "22,udp:10.0.0.0/8:68",
   };
   checkEnvironment(env);
-  checkEnvironment({ DATASTORE_TYPE: "etcdv3" });
+  checkEnvironment({ DATASTORE_TYPE: "etcdv3", AS: "1.10" });
   const failsafeInboundHostPorts = [
     { protocol: "tcp", port: 22 },
     { protocol: "udp", port: 68, net: "10.0.0.0/8" },

@@ -1,6 +1,8 @@
 // Parses and validates calico-node's environment variables, as its DaemonSet sets them.
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { parseAs } from "../bgp/config/node.ts";
 import { datastoreSettings, felixVariable, usesEtcd, variables } from "../datastore/settings.ts";
+import { isVirtualInterface } from "../model/annotations.ts";
 import { type FelixSpec, withoutInvalidFields } from "../resources/felix.ts";
 import { parseBoolean, parseParameter } from "../resources/felix-parameters.ts";
 import { felixFields } from "../resources/felix-schema.ts";
@@ -20,6 +22,8 @@ const supportedValues: Readonly<Record<string, readonly string[]>> = {
 /** Variables that have no effect, with the values that say what kubun does anyway. */
 const ignoredVariables: Readonly<Record<string, readonly string[]>> = {
   CALICO_ROUTER_ID: [],
+  CALICO_ADVERTISE_CLUSTER_IPS: [],
+  IP6: ["autodetect"],
   IP6_AUTODETECTION_METHOD: ["first-found", "kubernetes-internal-ip"],
 };
 
@@ -39,8 +43,11 @@ export function checkEnvironment(env: Environment): string[] {
       ([name, values]) =>
         `${name}=${env[name]} is not supported: unset it or use ${values.join(" or ")}`,
     );
-  if (env.AS && !(/^[1-9]\d*$/.test(env.AS) && Number(env.AS) < 2 ** 32))
+  try {
+    if (env.AS) parseAs(env.AS);
+  } catch {
     problems.push(`AS=${env.AS} is not an AS number`);
+  }
   const felix = readFelixVariables(env);
   throwAll([...problems, ...felix.problems]);
   return [
@@ -119,10 +126,6 @@ export interface HostAddress {
   address: string;
 }
 
-/** Interfaces of container networks and tunnels, which `first-found` skips. */
-const VIRTUAL_INTERFACES =
-  /^(docker|br-|cbr|dummy|virbr|lxcbr|veth|lo$|cali|tunl|flannel|kube-ipvs|cni|podman|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns)/;
-
 /**
  * The address that IP_AUTODETECTION_METHOD chooses, for the methods that need only the host's
  * addresses.
@@ -139,11 +142,11 @@ export function autodetectAddress(
   const isNamed = ({ link }: HostAddress) =>
     list.some((pattern) => new RegExp(pattern.trim()).test(link));
   if (name === "kubernetes-internal-ip")
-    return all.find(({ address }) => internal.includes(address));
-  if (name === "first-found") return all.find(({ link }) => !VIRTUAL_INTERFACES.test(link));
+    return internal.flatMap((ip) => all.filter(({ address }) => address === ip))[0];
+  if (name === "first-found") return all.find(({ link }) => !isVirtualInterface(link));
   if (name === "interface") return all.find(isNamed);
   if (name === "skip-interface")
-    return all.find((one) => !isNamed(one) && !VIRTUAL_INTERFACES.test(one.link));
+    return all.find((one) => !isNamed(one) && !isVirtualInterface(one.link));
   if (name === "cidr")
     return all.find(({ address }) =>
       list.some((cidr) => contains(parseNetwork(cidr.trim()), parseAddress(address)!)),

@@ -68,7 +68,12 @@ test.each([
   ["autodetect", "interface=eth1", "192.168.0.1"],
   ["autodetect", "kubernetes-internal-ip", "192.168.0.3"],
   ["autodetect", "can-reach=192.0.2.1", "192.168.0.3"],
-  ["autodetect", "can-reach=a.test", "needs an IPv4 address"],
+  ["autodetect", "can-reach=localhost", "192.168.0.3"],
+  ["autodetect", "can-reach=fd00::9", "needs an IPv4 address"],
+  ["autodetect", "interface=eth[13]", "192.168.0.3"],
+  ["autodetect", "interface=eth.*", "192.168.0.2"],
+  ["autodetect", "interface=missing", "192.168.0.2"],
+  ["none", "first-found", "none"],
 ])(
   "IP=%s and IP_AUTODETECTION_METHOD=%s select: %s",
   async (IP, IP_AUTODETECTION_METHOD, expected) => {
@@ -99,6 +104,7 @@ test.each<[Record<string, string>, string[], object[]]>([
   [{ CALICO_IPV4POOL_IPIP: "off" }, ["fd01::/64"], []],
   [{ CALICO_IPV4POOL_IPIP: "", OTHER: "a" }, [], []],
   [{ CALICO_IPV4POOL_CIDR: "none" }, [], []],
+  [{ CALICO_IPV4POOL_CIDR: "10.1.0.1/16" }, [], [{ cidr: "10.1.0.0/16" }]],
   [{ CALICO_IPV4POOL_CIDR: "10.1.0.0/16", NO_DEFAULT_POOLS: "True" }, [], []],
   [
     { CALICO_IPV4POOL_CIDR: "10.1.0.0/16", CALICO_IPV6POOL_CIDR: "fd02::/64" },

@@ -1,9 +1,11 @@
 // calico-node's startup step: detects the node's address and creates the first pool, as the
 // environment specifies.
 
+import { lookup } from "node:dns/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import {
   familyOf,
+  formatNetwork,
   type Network,
   overlaps,
   parseAddress,
@@ -22,8 +24,9 @@ import { autodetectAddress, type Environment, type HostAddress } from "./environ
 
 const CAN_REACH = "can-reach=";
 
-async function sourceFor(destination: string): Promise<string | undefined> {
-  if (parseAddress(destination)?.family !== "IPv4")
+async function sourceFor(host: string): Promise<string | undefined> {
+  const destination = parseAddress(host) ? host : (await lookup(host, { family: 4 })).address;
+  if (familyOf(destination) !== "IPv4")
     throw new Error(`IP_AUTODETECTION_METHOD: can-reach needs an IPv4 address, not ${destination}`);
   const [route] = await new IpRoute().list<{ prefsrc?: string }>("ip", [
     `route get ${destination}`,
@@ -33,40 +36,42 @@ async function sourceFor(destination: string): Promise<string | undefined> {
 
 /**
  * Returns the host address that $IP or $IP_AUTODETECTION_METHOD selects, or undefined if both are
- * unset. Throws if none matches.
+ * unset or $IP is "none". Throws if none matches.
  */
 export async function selectNodeAddress(
   { IP, IP_AUTODETECTION_METHOD }: Environment,
   node: coreV1.Node,
 ): Promise<HostAddress | undefined> {
-  if (!IP && !IP_AUTODETECTION_METHOD) return undefined;
+  if (IP === "none" || (!IP && !IP_AUTODETECTION_METHOD)) return undefined;
   const method = IP_AUTODETECTION_METHOD || "first-found";
   const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", [
     "address show",
   ]);
-  const all = listed!.rows.flatMap(({ ifname: link, addr_info }) =>
-    addr_info
-      .filter(({ family, scope }) => family === "inet" && scope === "global")
-      .map(({ local: address }) => ({ link, address })),
-  );
+  // Upstream searches from the last interface, which passes over a virtual machine's NAT interface.
+  const all = listed!.rows
+    .toReversed()
+    .flatMap(({ ifname: link, addr_info }) =>
+      addr_info
+        .filter(({ family, scope }) => family === "inet" && scope === "global")
+        .map(({ local: address }) => ({ link, address })),
+    );
   const withAddress = (wanted: string | undefined) =>
     all.find(({ address }) => address === wanted?.split("/")[0]);
   const isGiven = IP && IP !== "autodetect";
   const internal = (node.status?.addresses ?? [])
     .filter(({ type }) => type === "InternalIP")
     .map(({ address }) => address);
-  // Prefer the address that is already published on the Node, so that BGP peers need not be
-  // reconfigured.
-  const publishedAddress =
-    !IP || method === "first-found"
-      ? withAddress(node.metadata.annotations?.["projectcalico.org/IPv4Address"])
-      : undefined;
+  const published = withAddress(node.metadata.annotations?.["projectcalico.org/IPv4Address"]);
+  async function detect(): Promise<HostAddress | undefined> {
+    if (method.startsWith(CAN_REACH))
+      return withAddress(await sourceFor(method.slice(CAN_REACH.length)));
+    // Among equal matches, the published address spares the BGP peers a new configuration.
+    return autodetectAddress(method, published ? [published, ...all] : all, internal);
+  }
+  const keepsPublished = !IP || method === "first-found";
   const found = isGiven
     ? withAddress(IP)
-    : (publishedAddress ??
-      (method.startsWith(CAN_REACH)
-        ? withAddress(await sourceFor(method.slice(CAN_REACH.length)))
-        : autodetectAddress(method, all, internal)));
+    : ((keepsPublished ? published : undefined) ?? (await detect()) ?? published);
   if (!found)
     throw new Error(
       `no IPv4 address of this host matches ${isGiven ? `IP=${IP}` : `IP_AUTODETECTION_METHOD=${method}`}`,
@@ -130,6 +135,8 @@ async function detectPoolCidr(
   );
 }
 
+const isFalse = (text = ""): boolean => /^(false|0|no|n|f)$/i.test(text);
+
 const modes: Readonly<Record<string, string>> = {
   always: "Always",
   crosssubnet: "CrossSubnet",
@@ -171,14 +178,15 @@ export async function createDefaultPools(
   for (const version of [4, 6]) {
     const get = (name: string) => env[`CALICO_IPV${version}POOL_${name}`] || undefined;
     const flag = (name: string, otherwise: boolean) =>
-      get(name) ? !/^(false|0|no|n|f)$/i.test(get(name)!) : otherwise;
+      get(name) ? !isFalse(get(name)) : otherwise;
     // An unknown mode is passed through unchanged, so that the API server rejects it.
     const mode = (name: string) => modes[get(name)?.toLowerCase() ?? "never"] ?? get(name);
     const cidr = get("CIDR") ?? (items.length === 0 && (await detectPoolCidr(version, cluster)));
     if (!cidr || cidr === "none") continue;
+    if (version === 6 && !get("CIDR") && isFalse(env.FELIX_IPV6SUPPORT)) continue;
     if (items.some(({ spec }) => spec.cidr.includes(":") === (version === 6))) continue;
     const spec = {
-      cidr,
+      cidr: formatNetwork(parseNetwork(cidr)),
       ipipMode: mode("IPIP"),
       vxlanMode: mode("VXLAN"),
       nodeSelector: get("NODE_SELECTOR") ?? "all()",

@@ -23,7 +23,7 @@ export interface BgpNode {
 export function parseAs(text: number | string): number {
   const parts = String(text).split(".");
   const as = parts.length === 2 ? Number(parts[0]) * 65_536 + Number(parts[1]) : Number(text);
-  if (!Number.isInteger(as) || as < 1 || as >= 2 ** 32)
+  if (!/^\d+(\.\d+)?$/.test(String(text)) || Number(parts[1]) > 65_535 || as < 1 || as >= 2 ** 32)
     throw new RangeError(`invalid AS number ${JSON.stringify(text)}`);
   return as;
 }
