@@ -21,7 +21,7 @@ const network = text({ format: "cidr", maxLength: 43 });
 const networks = list(object({ cidr: network }));
 const community = text({ maxLength: 32, pattern: "^[0-9]+:[0-9]+(:[0-9]+)?$" });
 const selector = text({ maxLength: 1024 });
-const duration = text({ pattern: "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$" });
+const duration = text({ pattern: "^(0|([0-9]+(\\.[0-9]+)?(ms|s|m|h))+)$" });
 const password = object({
   secretKeyRef: object({ name: text(), key: text(), optional: flag }, { required: ["key"] }),
 });

@@ -11,5 +11,5 @@ export const clusterInformationDefinition = clusterScopedCrd(
     // Upstream sets this field to false during a datastore migration, which is not supported.
     datastoreReady: { ...flag, enum: [true] },
   }),
-  { optionalSpec: true },
+  { optionalSpec: true, shortNames: ["clusterinfo", "clusterinfos"] },
 );

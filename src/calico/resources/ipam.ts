@@ -63,7 +63,7 @@ const pool = object(
         "blockSize must be between 20 and 32 for IPv4 pools, and between 116 and 128 for IPv6 pools",
       ],
       [
-        "cidr(self.cidr).prefixLength() <= (has(self.blockSize) ? self.blockSize : (cidr(self.cidr).ip().family() == 4 ? 26 : 122))",
+        "(has(self.disabled) && self.disabled) || cidr(self.cidr).prefixLength() <= (has(self.blockSize) ? self.blockSize : (cidr(self.cidr).ip().family() == 4 ? 26 : 122))",
         "the pool is smaller than one of its blocks",
       ],
       [
@@ -154,10 +154,13 @@ export const ipamDefinitions = [
     columns: [column("CIDR", "cidr"), column("Selector", "nodeSelector")],
   }),
   clusterScopedCrd("IPReservation", reservation),
-  clusterScopedCrd("IPAMConfiguration", configuration),
+  clusterScopedCrd("IPAMConfiguration", configuration, {
+    shortNames: ["ipamconfig", "ipamconfigs"],
+  }),
   clusterScopedCrd("IPAMBlock", block, { columns: [column("Affinity", "affinity")] }),
   clusterScopedCrd("BlockAffinity", affinity, {
     plural: "blockaffinities",
+    shortNames: ["affinity", "affinities"],
     columns: [column("Node", "node"), column("CIDR", "cidr"), column("State", "state")],
   }),
   clusterScopedCrd("IPAMHandle", handle),

@@ -24,7 +24,7 @@ export type AssignIps = "AllServices" | "RequestedServicesOnly";
 export interface KubeControllersConfiguration extends KubeObject {
   spec?: {
     controllers?: {
-      node?: { leakGracePeriod?: string; hostEndpoint?: AutoHostEndpoints };
+      node?: { syncLabels?: string; leakGracePeriod?: string; hostEndpoint?: AutoHostEndpoints };
       loadBalancer?: { assignIPs?: AssignIps };
     };
   };
@@ -62,6 +62,7 @@ const spec = object({
         createDefaultHostEndpoint: onOrOff,
         templates: list(template),
       }),
+      // Only etcd has Nodes of Calico's own, and it stores this field without the warning.
       ...ignored(text(), "reconcilerPeriod", "syncLabels"),
     }),
     loadBalancer: object({
@@ -83,7 +84,7 @@ const spec = object({
 
 export const kubeControllersDefinition = clusterScopedCrd("KubeControllersConfiguration", spec, {
   optionalSpec: true,
-  shortNames: ["kcc"],
+  shortNames: ["kcc", "kccs"],
   // Written by upstream's calico-kube-controllers.
   status: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
 });

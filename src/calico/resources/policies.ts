@@ -31,7 +31,7 @@ const BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])";
 const IPV4 = `${BYTE}(\\.${BYTE}){3}(/(3[0-2]|[12]?[0-9]))?`;
 const IPV6 = "[0-9a-fA-F]{0,4}:[0-9a-fA-F:.]*(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?";
 export const net: Schema = text({ pattern: `^(${IPV4}|${IPV6})$` });
-const ports = list(intOrString("^([0-9]{1,5}(:[0-9]{1,5})?|[-a-zA-Z0-9_.]{1,128})$"), 50);
+const ports = list(intOrString("^([0-9]{1,5}(:[0-9]{1,5})?|[-a-zA-Z0-9_.]{1,128})$"));
 export const protocol: Schema = intOrString("^(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)$");
 const byte = (maximum: number): Schema => ({ type: "integer", minimum: 0, maximum });
 
@@ -63,8 +63,8 @@ const withoutServices = (fields: readonly string[], what: string) =>
 const entity = (...limits: Schema[]): Schema =>
   object(
     {
-      nets: list(net, 256, "set"),
-      notNets: list(net, 256, "set"),
+      nets: list(net, undefined, "set"),
+      notNets: list(net, undefined, "set"),
       selector,
       notSelector: selector,
       namespaceSelector: selector,
@@ -221,6 +221,7 @@ const rows: readonly CrdSpec[] = [
     plural: "networkpolicies",
     scope: "Namespaced",
     spec: namespacedPolicy(),
+    shortNames: ["cnp", "caliconetworkpolicy"],
     columns: policyColumns,
   },
   {
@@ -391,6 +392,7 @@ const definitionOf = ({
           ),
         },
         ...(status ? { subresources: { status: {} } } : {}),
+        ...(columns === policyColumns ? { selectableFields: [{ jsonPath: ".spec.tier" }] } : {}),
         ...(columns.length > 0 ? { additionalPrinterColumns: columns } : {}),
       },
     ],

@@ -3,11 +3,14 @@
 
 import type { KubeObject } from "../../../api/object.ts";
 import { calicoValueErrors } from "../../../api/rules/calico-validation.ts";
-import { overlaps, parseNetwork } from "../../../api/rules/ip.ts";
+import { familyOf, overlaps, parseNetwork } from "../../../api/rules/ip.ts";
 import type { FieldError } from "../../../api/status.ts";
-import type { BgpConfiguration } from "../../bgp/config/resources.ts";
+import { prefixAdvertisementsOf } from "../../bgp/config/filters.ts";
+import { ConfigWarnings } from "../../bgp/config/problems.ts";
+import type { BgpConfiguration, BgpFilter } from "../../bgp/config/resources.ts";
 import { type CalicoTier, tierOf } from "../../felix/convert/calico.ts";
 import { builtinTiers } from "../../felix/graph/graph.ts";
+import { NAMESPACE } from "../../felix/model/types.ts";
 import type { IpPool } from "../../ipam/model/resources.ts";
 import { isForLoadBalancers, poolOf } from "../../ipam/pools.ts";
 import type { KubeControllersConfiguration } from "../../resources/kube-controllers.ts";
@@ -59,6 +62,25 @@ function* nodeBgpErrors({ spec }: BgpConfiguration): Iterable<FieldError> {
   }
 }
 
+/** The speaker would advertise the routes without these communities. */
+function* communityErrors(configuration: BgpConfiguration): Iterable<FieldError> {
+  const problems = new ConfigWarnings();
+  prefixAdvertisementsOf(configuration, problems);
+  for (const reason of problems.skipped.values())
+    yield fieldError(
+      "spec.prefixAdvertisements",
+      `${reason}: use a value, or a name from spec.communities`,
+    );
+}
+
+/** A rule for the other IP family would never match, and one that rejects would let routes leak. */
+function* filterErrors({ spec = {} }: BgpFilter): Iterable<FieldError> {
+  for (const list of ["importV4", "importV6", "exportV4", "exportV6"] as const)
+    for (const [i, { cidr }] of (spec[list] ?? []).entries())
+      if (cidr && familyOf(cidr) !== `IPv${list.at(-1)}`)
+        yield fieldError(`spec.${list}[${i}].cidr`, `must be an IPv${list.at(-1)} CIDR`);
+}
+
 function* templateErrors({ spec }: KubeControllersConfiguration): Iterable<FieldError> {
   const templates = spec?.controllers?.node?.hostEndpoint?.templates ?? [];
   const names = new Set<string | undefined>();
@@ -81,5 +103,9 @@ export function* writeErrors(object: KubeObject, old?: KubeObject): Iterable<Fie
   yield* calicoValueErrors(kind, object, old);
   if (kind === "Tier") yield* tierErrors(object);
   if (kind === "BGPConfiguration" && !isDefault) yield* nodeBgpErrors(object);
+  if (kind === "BGPConfiguration") yield* communityErrors(object);
+  if (kind === "BGPFilter") yield* filterErrors(object);
+  if (kind.endsWith("NetworkSet") && metadata.labels?.[NAMESPACE] !== undefined)
+    yield fieldError("metadata.labels", `${NAMESPACE} is not a valid label name`);
   if (kind === "KubeControllersConfiguration") yield* templateErrors(object);
 }

@@ -11,7 +11,7 @@ const parsers: readonly [path: RegExp, parse: (text: string) => unknown][] = [
   [/\.peerIP$/, parseEndpoint],
   [/\]\.cidr$/, network],
   [/\.(keepalive|maxRestart|nodeMeshMaxRestart)Time$/, parseDuration],
-  [/^spec\.communities\[\d+\]\.value$/, parseCommunity],
+  [/\.(communities(\[\d+\]\.value|\.values\[\d+\])|addCommunity\.value)$/, parseCommunity],
 ];
 
 function visit(value: unknown, path: string): void {

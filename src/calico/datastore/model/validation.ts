@@ -87,8 +87,12 @@ export function setClientDefaults(kind: string, object: KubeObject): void {
   const { metadata } = object;
   if (isTieredPolicy(kind)) {
     const { spec } = object as CalicoPolicy;
-    if (!spec.egress?.length) spec.types ??= ["Ingress"];
-    spec.types ??= spec.ingress?.length ? ["Ingress", "Egress"] : ["Egress"];
+    const egressTypes: typeof spec.types = spec.ingress?.length
+      ? ["Ingress", "Egress"]
+      : ["Egress"];
+    // Upstream rejects a staged deletion that has any field but the tier.
+    if ((spec as { stagedAction?: string }).stagedAction !== "Delete")
+      spec.types ??= spec.egress?.length ? egressTypes : ["Ingress"];
     metadata.labels = { ...metadata.labels, "projectcalico.org/tier": spec.tier || "default" };
   }
   if (kind === "WorkloadEndpoint") {
