@@ -25,6 +25,7 @@ import { checkAddresses } from "../ipam/report.ts";
 import { Copiers } from "../kube-controllers/copiers.ts";
 import { podEndpoint } from "../kubernetes/workloads.ts";
 import { checkAddressIsFree, createDefaultPools } from "../node/startup.ts";
+import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
 import { workloadEndpoints } from "../resources/workloads.ts";
 import { withPolicyNames } from "./client/policy-names.ts";
 import type { CalicoDatastore } from "./model/datastore.ts";
@@ -149,9 +150,7 @@ test("ipam check finds an address that a leaked endpoint shares, and kube-contro
       .duplicates,
   ).toEqual(["10.0.0.1"]);
   const clock = new SimulatedClock();
-  await stack
-    .adopt(new Copiers(cluster, api, undefined, clock), (running) => running.stop())
-    .start();
+  await stack.adopt(new Copiers(cluster, api, { clock }), (running) => running.stop()).start();
   await eventually(async () => {
     await clock.advance(60_000);
     expect((await datastore.workloads()).map(({ metadata }) => metadata.name)).toEqual(["live"]);
@@ -276,6 +275,22 @@ test("kube-controllers deletes a stale node at its start, but not one that prece
     expect(await stored()).toMatchObject({ known: { metadata: { labels: { a: "b" } } } });
     expect(Object.keys(await stored())).toEqual(["early", "known"]);
   });
+});
+
+test("kube-controllers copies no labels of nodes while syncLabels is Disabled", async () => {
+  const cluster = new MemoryApi();
+  const stored = () => dump(`${RESOURCES}/nodes/`);
+  const controllers = (syncLabels: string) => ({ controllers: { node: { syncLabels } } });
+  await create("kubecontrollersconfigurations", "default", controllers("Disabled"));
+  await cluster.create(nodes, { metadata: { name: "known", labels: { a: "b" } } });
+  for (const name of ["known", "stale"]) await datastore.registerNode(name, name);
+  await stack.adopt(new Copiers(cluster, api), (running) => running.stop()).start();
+  await eventually(async () => expect(Object.keys(await stored())).toEqual(["known"]));
+  expect(await stored()).not.toHaveProperty("known.metadata.labels.a");
+  await api.patch({ ...kubeControllersConfigurations, name: "default" }, "merge", {
+    spec: controllers("Enabled"),
+  });
+  await eventually(async () => expect(await stored()).toHaveProperty("known.metadata.labels.a"));
 });
 
 test("kube-controllers copies policies, namespaces, ServiceAccounts and labels, and leaves other objects alone", async () => {

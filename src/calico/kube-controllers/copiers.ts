@@ -27,6 +27,7 @@ import {
   podEndpointLabels,
   serviceAccountProfile,
 } from "../kubernetes/workloads.ts";
+import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
 import {
   ACCOUNT_PROFILE_PREFIX,
   calicoNodes,
@@ -43,6 +44,7 @@ interface Sides {
   cluster: InformerFactory;
   datastore: InformerFactory;
   clock: Clock;
+  syncNodeLabels: boolean | undefined;
   queueAfter(key: string, milliseconds: number): void;
   /** Returns a handler that queues the keys of each changed object. */
   queueing<T>(keysOf: (object: T) => string[]): Handler<T>;
@@ -145,7 +147,7 @@ function withKubernetesLabels(
 }
 
 /** Follows the labels and the deletion of nodes. Hosts outside Kubernetes are left alone. */
-const kubernetesNodes: Copier = ({ cluster, datastore, queueing, queueAfter }) => {
+const kubernetesNodes: Copier = ({ cluster, datastore, queueing, queueAfter, syncNodeLabels }) => {
   const namesOf = ({ spec }: NodeResource): string[] =>
     (spec?.orchRefs ?? []).flatMap(({ orchestrator, nodeName }) =>
       orchestrator === "k8s" && nodeName ? [nodeName] : [],
@@ -166,6 +168,11 @@ const kubernetesNodes: Copier = ({ cluster, datastore, queueing, queueAfter }) =
   originals.on({ delete: () => copies.lister.list().forEach(suspect) });
   originals.on(queueing((node) => [keyOf(node)]));
   copies.on(queueing(namesOf));
+  const configurations = datastore.for(kubeControllersConfigurations);
+  configurations.on(queueing(() => originals.lister.list().map(keyOf)));
+  const syncsLabels = (): boolean =>
+    syncNodeLabels ??
+    configurations.lister.get("default")?.spec?.controllers?.node?.syncLabels !== "Disabled";
   const api = resource(datastore.transport, calicoNodes);
   return async (name) => {
     if (!originals.lister.get(name) && !suspects.has(name)) return;
@@ -174,6 +181,7 @@ const kubernetesNodes: Copier = ({ cluster, datastore, queueing, queueAfter }) =
       originals.lister.get(name) ??
       (await resource(cluster.transport, nodes).get(name).catch(ignoreNotFound));
     for (const node of copies.lister.byIndex(INDEX, name)) {
+      if (original && !syncsLabels()) continue;
       const desired = original && withKubernetesLabels(node, original.metadata.labels);
       if (!desired) await api.delete(node.metadata.name!);
       else if (!deepEqual(desired, node)) await api.update(desired);
@@ -194,6 +202,14 @@ export const copiers: Readonly<Record<string, Copier>> = {
   node: kubernetesNodes,
 };
 
+export interface CopiersOptions {
+  /** Names of `copiers`. All by default. */
+  enabled?: readonly string[] | undefined;
+  clock?: Clock;
+  /** Overrides the KubeControllersConfiguration's `syncLabels`, as SYNC_NODE_LABELS does. */
+  syncNodeLabels?: boolean | undefined;
+}
+
 export class Copiers implements Component {
   readonly name = "calico-kube-controllers";
   readonly #cluster: InformerFactory;
@@ -204,18 +220,23 @@ export class Copiers implements Component {
   constructor(
     cluster: ApiTransport,
     datastore: ApiTransport,
-    enabled: readonly string[] = Object.keys(copiers),
-    clock: Clock = realClock,
+    { enabled = Object.keys(copiers), clock = realClock, syncNodeLabels }: CopiersOptions = {},
   ) {
     this.#cluster = new InformerFactory(cluster);
     this.#datastore = new InformerFactory(datastore);
     const names = new Map(
       enabled.filter((name) => name in copiers).map((name) => [copiers[name]!, name]),
     );
-    this.#queues = Array.from(names, ([copier, name]) => this.#queueOf(name, copier, clock));
+    this.#queues = Array.from(names, ([copier, name]) =>
+      this.#queueOf(name, copier, { clock, syncNodeLabels }),
+    );
   }
 
-  #queueOf(name: string, copier: Copier, clock: Clock): WorkQueue {
+  #queueOf(
+    name: string,
+    copier: Copier,
+    { clock, syncNodeLabels }: Pick<Sides, "clock" | "syncNodeLabels">,
+  ): WorkQueue {
     const queue = new WorkQueue(name, (key) => reconcile(key), {
       clock,
       log: logger(this.name),
@@ -224,6 +245,7 @@ export class Copiers implements Component {
       cluster: this.#cluster,
       datastore: this.#datastore,
       clock,
+      syncNodeLabels,
       queueAfter: (key, milliseconds) => queue.addAfter(key, milliseconds),
       queueing<T>(keysOf: (object: T) => string[]): Handler<T> {
         const add = (object: T): void => {
