@@ -112,6 +112,7 @@ const kubunRoles: Rules = {
     rule(`${READ} create patch delete`, CALICO, "ipamblocks blockaffinities ipamhandles"),
     rule("create", "coordination.k8s.io", "leases"),
     rule("get update", "coordination.k8s.io", "leases", "calico-kube-controllers"),
+    rule("delete", "coordination.k8s.io", "leases", "calico-on-etcd"),
   ],
   "system:kubun-gateway": [
     rule("list watch", "core", "services secrets namespaces pods nodes"),

@@ -3,6 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { POLICIES_IN_ETCD } from "../../api/rules/connection.ts";
 import { isForbidden, isNotFound } from "../../api/status.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
+import { findSignOfEtcd } from "../model/on-etcd.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
 
 const foreignPolicies: readonly Target[] = [
@@ -38,11 +39,6 @@ async function firstInUse(
   return kinds.find((_, i) => isUsed[i]);
 }
 
-/** With Kubernetes as its datastore, Calico also annotates the Node. */
-export const runsCalicoOnEtcd = ({ metadata, status }: coreV1.Node): boolean =>
-  (status?.conditions ?? []).some(({ reason }) => /^CalicoIs(Up|Down)$/.test(reason ?? "")) &&
-  !Object.keys(metadata.annotations ?? {}).some((key) => key.startsWith("projectcalico.org/"));
-
 /**
  * Returns why the policies that were read may not decide.
  * @param involvesHosts whether the policies of a host endpoint would apply
@@ -52,7 +48,8 @@ export async function findBlindSpot(
   nodes: readonly coreV1.Node[],
   involvesHosts: boolean,
 ): Promise<string | undefined> {
-  if (nodes.some(runsCalicoOnEtcd)) return POLICIES_IN_ETCD;
+  const sign = await findSignOfEtcd(api, nodes);
+  if (sign) return `${POLICIES_IN_ETCD} (${sign})`;
   const kind = await firstInUse(api, [...foreignPolicies, ...(involvesHosts ? hostEndpoints : [])]);
   return kind && `the cluster has ${kind.resource}.${kind.group}, which are not evaluated`;
 }

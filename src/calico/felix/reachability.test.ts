@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import { endpointSlices, networkPolicies, nodes, pods, services } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
+import { etcdLeaseHolder } from "../kube-controllers/etcd-lease.ts";
+import { removeConditionOfEtcd } from "../node/condition.ts";
 import { reachability } from "./reachability.ts";
 
 const namespace = "kube-system";
@@ -163,7 +165,14 @@ test("there is no verdict if Calico keeps its policies in etcd", async () => {
   await api.create(nodes, { metadata: { name: "on-kubernetes", annotations }, status });
   expect(await ask("10.0.0.2", "80")).toBe(true);
   await api.create(nodes, { metadata: { name: "on-etcd" }, status });
-  expect(await ask("10.0.0.2", "80")).toMatch(/in etcd/);
+  expect(await ask("10.0.0.2", "80")).toMatch(/in etcd.*Node on-etcd/);
+  await removeConditionOfEtcd(api, "on-etcd");
+  expect(await ask("10.0.0.2", "80")).toBe(true);
+  const controllers = etcdLeaseHolder(api);
+  await controllers.start();
+  expect(await ask("10.0.0.2", "80")).toMatch(/in etcd.*Lease kube-system/);
+  await controllers.stop();
+  expect(await ask("10.0.0.2", "80")).toBe(true);
 });
 
 test("there is no verdict if policies of another kind may apply", async () => {

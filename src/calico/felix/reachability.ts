@@ -24,9 +24,10 @@ import {
 } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { collectionsOf, withUnpackedMetadata } from "../model/either-group.ts";
+import { runsCalicoOnEtcd } from "../model/on-etcd.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
-import { findBlindSpot, runsCalicoOnEtcd } from "./blind-spots.ts";
+import { findBlindSpot } from "./blind-spots.ts";
 import { findBlockedPorts } from "./blocked-ports.ts";
 import { clusterDnsBackends } from "./cluster-dns.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";

@@ -9,8 +9,20 @@ import { Resync } from "../../network/resync.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
+import { runsCalicoOnEtcd } from "../model/on-etcd.ts";
 
 const TYPE = "NetworkUnavailable";
+
+/** Without the condition, `reach` and calicoctl no longer take the node for one of Calico on etcd. */
+export async function removeConditionOfEtcd(cluster: ApiTransport, name: string): Promise<void> {
+  const api = resource(cluster, nodes);
+  const node = await api.get(name);
+  if (!runsCalicoOnEtcd(node)) return;
+  const { resourceVersion } = node.metadata;
+  const conditions = node.status?.conditions?.filter(({ type }) => type !== TYPE);
+  const patch = { metadata: { resourceVersion }, status: { conditions } };
+  await api.patch(name, "merge", patch, { subresource: "status" });
+}
 
 export class NetworkCondition {
   readonly #cluster: ApiTransport;

@@ -57,6 +57,7 @@ export default command({
       "../../calico/datastore/client/default-objects.ts"
     );
     const { Copiers, copiers } = await import("../../calico/kube-controllers/copiers.ts");
+    const { etcdLeaseHolder } = await import("../../calico/kube-controllers/etcd-lease.ts");
     const settings = datastoreSettings(process.env);
     const isEtcd = usesEtcd(settings);
     const names = parseEnvChoices(
@@ -66,6 +67,8 @@ export default command({
     const enabled = names?.filter((name): name is ControllerName => name in controllers);
     const [autoHostEndpoints] =
       parseEnvChoices("AUTO_HOST_ENDPOINTS", ["Enabled", "Disabled"]) ?? [];
+    const [sync] = parseEnvChoices("SYNC_NODE_LABELS", ["true", "t", "1", "false", "f", "0"]) ?? [];
+    const syncNodeLabels = sync === undefined ? undefined : /^[t1]/.test(sync);
     const cluster = await clusterTransport(o, "calico-kube-controllers");
     await using datastore = isEtcd
       ? await openEtcd(
@@ -80,7 +83,12 @@ export default command({
     );
     const component = combine(datastore, [
       new KubeControllers({ transport, enabled, autoHostEndpoints }),
-      ...(isEtcd ? [new Copiers(cluster, transport, names)] : []),
+      ...(isEtcd
+        ? [
+            new Copiers(cluster, transport, { enabled: names, syncNodeLabels }),
+            etcdLeaseHolder(cluster),
+          ]
+        : []),
     ]);
     return await runWithHealth(component, metricsAddress(o));
   },

@@ -53,7 +53,7 @@ export const calicoNodeCommand = (local?: LocalCalico): AnyCommand =>
       if (process.getuid?.() !== 0)
         throw needsRoot("calico node needs root to change the kernel's routes and tables");
       const calico = await import("../../components/calico/open.ts");
-      if (o.cleanup) return calico.cleanUpCalicoNode();
+      if (o.cleanup) return calico.cleanUpCalicoNode(o);
       await using resources = new AsyncDisposableStack();
       const { component, bgpReport, ...pages } = await calico.openCalicoNode(o, resources, local);
       const health = { bgpReport, notReady: () => component.notReady() };

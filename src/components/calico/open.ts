@@ -8,6 +8,7 @@ import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { parseAs } from "../../calico/bgp/config/node.ts";
 import { PROTOCOL } from "../../calico/bgp/mod.ts";
 import { bgpOptions } from "../../calico/bgp/settings.ts";
 import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts";
@@ -17,6 +18,7 @@ import { failsafePortsForEtcd } from "../../calico/felix/settings.ts";
 import { WORKLOAD_PROTOCOL } from "../../calico/felix/workload-routes.ts";
 import { addressesOf, annotate } from "../../calico/model/annotations.ts";
 import { cleanup } from "../../calico/node/cleanup.ts";
+import { removeConditionOfEtcd } from "../../calico/node/condition.ts";
 import {
   checkEnvironment,
   type Environment,
@@ -39,6 +41,7 @@ import type { Component } from "../../platform/component.ts";
 import type { MonitoredComponent } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import type { clientFlags } from "../model/client-flags.ts";
+import { clusterTransport } from "../model/server-config.ts";
 import {
   combine,
   openNodeDatastore,
@@ -85,11 +88,14 @@ async function register(
 ): Promise<coreV1.Node> {
   await createDefaultPools(datastore.api, env, datastore.cluster).catch(waitForCrds);
   const node = await registerNode(datastore, nodeName);
-  if (env.AS) await annotate(datastore.api, node, { ASNumber: env.AS });
+  if (env.AS) await annotate(datastore.api, node, { ASNumber: String(parseAs(env.AS)) });
   return node;
 }
 
-export async function cleanUpCalicoNode(): Promise<void> {
+/** With a kubeconfig, it also removes the Node's sign that Calico runs on etcd. */
+export async function cleanUpCalicoNode(
+  o: Settings<typeof clientFlags> & Record<"node-name", string>,
+): Promise<void> {
   await closeFirewall();
   removePluginFiles();
   for (const family of ["IPv4", "IPv6"] as const) await removeWireGuard(family, wireguard);
@@ -99,6 +105,15 @@ export async function cleanUpCalicoNode(): Promise<void> {
     links: Object.values(links),
     tables: [NAT_TABLE, POLICY_TABLE],
   });
+  if (!o.kubeconfig) return;
+  const name = process.env.CALICO_K8S_NODE_REF || o["node-name"] || process.env.NODENAME;
+  await clusterTransport(o, "calico-node")
+    .then((cluster) => removeConditionOfEtcd(cluster, name || nodeNameOf()))
+    .catch((error: Error) =>
+      logger("calico").warn("Failed to remove the Node's condition NetworkUnavailable", {
+        err: error.message,
+      }),
+    );
 }
 
 /** The names and Felix's options in a local cluster. */

@@ -9,6 +9,7 @@ import {
   readResources,
   replaceResource,
   successMessage,
+  warnAbout,
   withTiersFirst,
 } from "./common.ts";
 
@@ -25,6 +26,7 @@ export default command({
         if (!isAlreadyExists(error)) throw error;
         return replaceResource(api, resource, o.namespace);
       });
+    await warnAbout(api, resources);
     process.stdout.write(
       successMessage(
         "applied",

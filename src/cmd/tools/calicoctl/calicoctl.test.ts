@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { install } from "../../../calico/install.ts";
 import { Ipam } from "../../../calico/ipam/mod.ts";
 import { ipPools } from "../../../calico/ipam/model/resources.ts";
-import { nodes } from "../../../client/resources.ts";
+import { nodes, serviceCidrs } from "../../../client/resources.ts";
 import { run } from "../../../platform/process.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
 
@@ -121,4 +121,65 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
   } finally {
     rmSync(dir, { recursive: true });
   }
+});
+
+test("calicoctl takes Go's zero values, and warns about writes that will not work", async () => {
+  await using cluster = await startApiServer();
+  const api = cluster.api.transport({ name: "admin", groups: ["system:masters"] });
+  await install(api, { podNetworks: ["10.244.0.0/16"], reserved: ["10.244.0.0/26"] });
+  const addNode = (name: string, address: string) =>
+    api.create(nodes, {
+      metadata: { name, annotations: { "projectcalico.org/IPv4Address": address } },
+    });
+  await addNode("first", "10.244.0.1/24");
+  await addNode("second", "192.0.2.2/24");
+  await api.create(serviceCidrs, { metadata: { name: "more" }, spec: { cidrs: ["10.50.0.0/24"] } });
+  const apply = async (...objects: [kind: string, name: string, spec: object][]) => {
+    const items = objects.map(([kind, name, spec]) => ({
+      apiVersion: "projectcalico.org/v3",
+      kind,
+      metadata: { name },
+      spec,
+    }));
+    const argv = [
+      process.execPath,
+      main,
+      "calicoctl",
+      "apply",
+      "-f",
+      "-",
+      "--kubeconfig",
+      cluster.kubeconfig,
+    ];
+    const { code, stderr } = await run(argv, { input: JSON.stringify(items) });
+    return [code, ...stderr.split("\n").filter(Boolean)];
+  };
+  const ports = Array.from({ length: 60 }, (_, i) => i + 1);
+  const nets = Array.from({ length: 300 }, (_, i) => `fd00:${i}::/32`);
+  const rule = { action: "Allow", protocol: "6", source: { nets }, destination: { ports } };
+  expect(
+    await apply(
+      ["IPPool", "default-ipv4-ippool", { cidr: "10.244.0.0/16", ipipMode: "" }],
+      ["IPPool", "services", { cidr: "10.50.0.0/16", blockSize: 0 }],
+      ["IPPool", "hosts", { cidr: "192.0.2.128/26" }],
+      ["IPPool", "lb", { cidr: "192.0.2.192/26", allowedUses: ["LoadBalancer"] }],
+      ["BGPPeer", "all", { peerSelector: "all()", asNumber: 0, filters: ["later", "none"] }],
+      ["BGPFilter", "later", { exportV4: [{ action: "Accept", asPathPrefix: ["1.2"] }] }],
+      ["GlobalNetworkPolicy", "wide", { types: [], ingress: [rule] }],
+    ),
+  ).toEqual([
+    0,
+    "kubun: warning: the IPPool services overlaps the Service CIDR 10.50.0.0/24",
+    "kubun: warning: the IPPool hosts overlaps the network 192.0.2.0/24 of the node second",
+    "kubun: warning: the BGPPeer all has no session until the BGPFilter none exists",
+  ]);
+  const policies = { ...ipPools, resource: "globalnetworkpolicies" };
+  expect((await api.list(policies, { fieldSelector: "spec.tier=default" })).items).toHaveLength(1);
+
+  const conditions = [{ type: "NetworkUnavailable", status: "False", reason: "CalicoIsUp" }];
+  await api.create(nodes, { metadata: { name: "on-etcd" }, status: { conditions } });
+  expect(await apply(["Tier", "t", {}])).toEqual([
+    0,
+    expect.stringContaining("set ETCD_ENDPOINTS"),
+  ]);
 });

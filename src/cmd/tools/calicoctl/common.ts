@@ -4,8 +4,9 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { CALICO_V3_GROUP, CRD_V1, convertToCalicoGroup } from "../../../api/rules/calico-groups.ts";
-import { parseAs } from "../../../calico/bgp/config/node.ts";
 import { type CalicoKind, calicoKinds } from "../../../calico/ctl/kinds.ts";
+import { otherDatastoreWarning, warningsFor } from "../../../calico/ctl/warnings.ts";
+import { asGoWrites } from "../../../calico/datastore/client/go-values.ts";
 import { withPolicyNames } from "../../../calico/datastore/client/policy-names.ts";
 import type { CalicoDatastore } from "../../../calico/datastore/model/datastore.ts";
 import { InvalidValueError } from "../../../calico/datastore/model/invalid-value.ts";
@@ -62,11 +63,26 @@ function defaultFileNamesEtcd(): boolean {
   }
 }
 
-/** Does what upstream's calicoctl adds to the CRDs: checks syntax, and reads an AS number as text. */
-export function prepareSpec({ collection }: CalicoKind, objectOrPatch: unknown): void {
+/** Does what upstream's calicoctl adds to the CRDs: checks syntax, and reads values as Go does. */
+export function prepareSpec(
+  { collection }: CalicoKind,
+  objectOrPatch: unknown,
+  isPatch = false,
+): void {
   checkSyntax(collection.kind, objectOrPatch);
-  const spec = (objectOrPatch as { spec?: { asNumber?: unknown } } | null)?.spec;
-  if (typeof spec?.asNumber === "string") spec.asNumber = parseAs(spec.asNumber);
+  const object = objectOrPatch as { spec?: unknown } | null;
+  if (object?.spec) object.spec = asGoWrites(object.spec, isPatch);
+}
+
+const warn = (message: string): void => void process.stderr.write(`kubun: warning: ${message}\n`);
+
+/** Call it after all writes, because one resource may need a later one. */
+export async function warnAbout(
+  api: ApiTransport,
+  resources: readonly CalicoResource[],
+): Promise<void> {
+  for (const { object } of resources)
+    for (const message of await warningsFor(api, object)) warn(message);
 }
 
 /** A flag that names a cluster takes precedence over the default file and the environment. */
@@ -88,7 +104,10 @@ async function connect(choice: DatastoreSelector): Promise<CalicoDatastore> {
     ...choice,
     kubeconfig: settings.kubeconfig ?? choice.kubeconfig,
   });
-  return openKubernetes(new HttpTransport(config, { userAgent: "calicoctl" }));
+  const cluster = new HttpTransport(config, { userAgent: "calicoctl" });
+  const warning = await otherDatastoreWarning(cluster);
+  if (warning) warn(warning);
+  return openKubernetes(cluster);
 }
 
 export async function openDatastore(choice: DatastoreSelector): Promise<CalicoDatastore> {
@@ -159,9 +178,7 @@ export function withTiersFirst(resources: readonly CalicoResource[]): readonly C
     const { metadata, spec } = resource.object as KubeObject & { spec?: { tier?: string } };
     used.add(spec?.tier);
     if (!isTier(resource) || !used.has(metadata.name)) continue;
-    process.stderr.write(
-      `kubun: warning: the Tier ${metadata.name} comes after a policy that uses it; writing Tiers first\n`,
-    );
+    warn(`the Tier ${metadata.name} comes after a policy that uses it; writing Tiers first`);
     return [...resources.filter(isTier), ...resources.filter((each) => !isTier(each))];
   }
   return resources;

@@ -15,6 +15,7 @@ import {
   strictValidation,
   successMessage,
   targetOf,
+  warnAbout,
   withTiersFirst,
 } from "./common.ts";
 
@@ -42,6 +43,7 @@ export const create = command({
           created.push(resource.kind);
         } else if (!o["skip-exists"]) throw error;
       }
+    await warnAbout(api, resources);
     process.stdout.write(successMessage("created", created));
     return 0;
   },
@@ -56,6 +58,7 @@ export const replace = command({
     await using datastore = await openDatastore(o);
     const { api } = datastore;
     for (const resource of resources) await replaceResource(api, resource, o.namespace);
+    await warnAbout(api, resources);
     const kinds = resources.map(({ kind }) => kind);
     process.stdout.write(successMessage("replaced", kinds));
     return 0;
@@ -91,7 +94,7 @@ export const patch = command({
       throw new UsageError(`--patch is not JSON: ${(error as Error).message}`);
     }
     const kind = kindNamed(kindName);
-    prepareSpec(kind, body);
+    prepareSpec(kind, body, true);
     await using datastore = await openDatastore(o);
     await datastore.api.patch(
       targetOf(kind, name, o.namespace),
