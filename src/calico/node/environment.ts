@@ -126,6 +126,10 @@ export interface HostAddress {
   address: string;
 }
 
+/** The bridges and tunnels of `kubun up` are a host's newest interfaces, and lead to no other host. */
+const isSkipped = (link: string): boolean =>
+  isVirtualInterface(link) || /^k[a-z]6?-[0-9a-f]{8}$/.test(link);
+
 /**
  * The address that IP_AUTODETECTION_METHOD chooses, for the methods that need only the host's
  * addresses.
@@ -143,10 +147,9 @@ export function autodetectAddress(
     list.some((pattern) => new RegExp(pattern.trim()).test(link));
   if (name === "kubernetes-internal-ip")
     return internal.flatMap((ip) => all.filter(({ address }) => address === ip))[0];
-  if (name === "first-found") return all.find(({ link }) => !isVirtualInterface(link));
+  if (name === "first-found") return all.find(({ link }) => !isSkipped(link));
   if (name === "interface") return all.find(isNamed);
-  if (name === "skip-interface")
-    return all.find((one) => !isNamed(one) && !isVirtualInterface(one.link));
+  if (name === "skip-interface") return all.find((one) => !isNamed(one) && !isSkipped(one.link));
   if (name === "cidr")
     return all.find(({ address }) =>
       list.some((cidr) => contains(parseNetwork(cidr.trim()), parseAddress(address)!)),
