@@ -1,7 +1,9 @@
+import { isIP } from "node:net";
 import { gatesOf } from "../api/features/gates.ts";
 import { UsageError } from "../api/options/usage-error.ts";
 import { canLimit, cgroups } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
+import { givenIPs } from "./node/addresses.ts";
 import type { Machine } from "./node/machine.ts";
 import type { KubeletSettings } from "./settings.ts";
 
@@ -26,6 +28,8 @@ export function checkMachine(o: KubeletSettings, machine: Machine, log: Logger):
     log.warn(
       "--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37",
     );
+  if (o.nodeIP && givenIPs(o.nodeIP).length === 0 && !isIP(o.nodeIP))
+    log.warn("--node-ip is ignored: it is not an IP address", { value: o.nodeIP });
   if (o.qosReserved.memory && !gatesOf(o).enabled("QOSReserved"))
     log.warn("--qos-reserved is ignored: it needs the feature gate QOSReserved");
 }

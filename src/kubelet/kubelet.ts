@@ -23,9 +23,11 @@ import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
+import { withApiSource } from "../pod/labels.ts";
 import { SysctlAllowlist } from "../pod/sysctls.ts";
 import type { RpcListener } from "../rpc/server.ts";
 import { checkMachine } from "./check-machine.ts";
+import { MirrorPods } from "./config/mirror-pods.ts";
 import { ObjectCache } from "./config/objects.ts";
 import { connectToRuntime } from "./connect-runtime.ts";
 import { ContainerLogLinks, logDirectories, removeDeadLinks } from "./container-log-links.ts";
@@ -33,6 +35,7 @@ import type { Cri } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
 import { cgroupDriverOf, runtimeSupportsSELinux } from "./cri/runtime-settings.ts";
 import { type Housekeeping, startHousekeeping } from "./housekeeping.ts";
+import { MirrorPodReconciler } from "./mirrors.ts";
 import { swapLimit } from "./model/memory.ts";
 import { histograms } from "./model/metrics.ts";
 import { NodePaths } from "./model/node-paths.ts";
@@ -46,6 +49,7 @@ import { NodePlugins } from "./node-plugins.ts";
 import type { KubeletOptions } from "./options.ts";
 import type { PodContext } from "./pod/context.ts";
 import { startFindings } from "./pod/findings.ts";
+import { resolvConfProblem } from "./pod/host-dns.ts";
 import { PodManager } from "./pod/manager.ts";
 import { networkProcessOf } from "./pod/network-process.ts";
 import type { StatusManager } from "./pod/status-manager.ts";
@@ -273,7 +277,6 @@ export class Kubelet implements Component {
       maxPods,
       rootDir: o.rootDir,
       port: () => this.#server?.port ?? 10250,
-      runtimeVersion: `${version.runtimeName}://${version.runtimeVersion}`,
       declaredFeatures: declaredFeatures(gates, version.runtimeName === "kubun"),
       allocatable: nodeAllocatable,
       pressureConditions: () => this.#housekeeping?.eviction.conditions ?? [],
@@ -316,14 +319,20 @@ export class Kubelet implements Component {
     this.#plugins.devices.restore(
       [...pleg.pods.values()].filter(({ owner }) => owner === o.rootDir),
     );
-    const staticPods = await this.#staticPods(manager, context, node);
-    const mirrors = staticPods?.mirrors;
-    const put = (pod: coreV1.Pod): void =>
-      isMirrorPod(pod) ? mirrors?.putMirror(pod) : manager.put(o.adaptPod?.(pod) ?? pod);
+    // Also without static pods, whose mirror pods may be left from other settings.
+    const mirrorPods = new MirrorPods(o.transport, () => node.node?.metadata.uid, this.#log);
+    const mirrors = new MirrorPodReconciler(mirrorPods, context.statuses, o.nodeName, this.#clock);
+    this.#background.push(mirrors);
+    const staticPods = await this.#staticPods(manager, context, mirrors);
+    const put = (fromApi: coreV1.Pod): void => {
+      if (isMirrorPod(fromApi)) return mirrors.putMirror(fromApi);
+      const pod = withApiSource(fromApi);
+      manager.put(o.adaptPod?.(pod) ?? pod);
+    };
     informer.on({
       add: put,
       update: (_, pod) => put(pod),
-      delete: (pod) => (isMirrorPod(pod) ? mirrors?.deleteMirror(pod) : manager.delete(pod)),
+      delete: (pod) => (isMirrorPod(pod) ? mirrors.deleteMirror(pod) : manager.delete(pod)),
     });
     informer.start();
     const registered = node.start();
@@ -331,6 +340,7 @@ export class Kubelet implements Component {
     void Promise.all([informer.synced, registered]).then(() => {
       if (this.#stop.signal.aborted) return;
       staticPods?.markSynced();
+      mirrors.markSynced();
       manager.markSynced();
     });
     this.#housekeeping = startHousekeeping(o, {
@@ -343,6 +353,8 @@ export class Kubelet implements Component {
     this.#background.push(this.#housekeeping);
     if (this.#shutdownGroups.length > 0) this.#shutdown = this.#watchShutdown(manager, node);
     await registered;
+    const dnsProblem = resolvConfProblem(o.resolvConf, o.clusterDomain);
+    if (dnsProblem) node.warn("CheckLimitsForResolvConf", dnsProblem);
     node.recordEvent("NodeAllocatableEnforced", "Updated Node Allocatable limit across pods");
     if (this.#stop.signal.aborted) return;
     const plugins = this.#plugins.start(context, paths);
@@ -406,11 +418,11 @@ export class Kubelet implements Component {
   async #staticPods(
     manager: PodManager,
     context: PodContext,
-    node: NodeAgent,
+    mirrors: MirrorPodReconciler,
   ): Promise<StaticPodSource | undefined> {
     if (!this.#options.staticPodPath && !this.#options.staticPodURL) return undefined;
     const { StaticPodSource } = await import("./static-pod-source.ts");
-    const source = new StaticPodSource({ kubelet: this.#options, context, manager, node });
+    const source = new StaticPodSource({ kubelet: this.#options, context, manager, mirrors });
     await source.start();
     if (this.#stop.signal.aborted) source.stop();
     else this.#background.push(source);

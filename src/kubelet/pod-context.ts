@@ -268,6 +268,7 @@ export function podContext(
       clusterDns: o.clusterDNS,
       clusterDomain: o.clusterDomain,
       host: readHostDns(),
+      hostIPs: context.hostIPs,
       relay,
     }),
     allocatable: () => resources,

@@ -1,13 +1,13 @@
-// Runs the pods of --pod-manifest-path and --manifest-url, and keeps their mirror pods.
+// Runs the pods of --pod-manifest-path and --manifest-url.
 import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { UNREF } from "../platform/time/clock.ts";
-import { MirrorPods, StaticPods } from "./config/static-pods.ts";
+import { formatPod } from "../pod/title.ts";
+import { StaticPods } from "./config/static-pods.ts";
 import { UrlPods } from "./config/url-pods.ts";
-import { MirrorPodReconciler } from "./mirrors.ts";
-import type { NodeAgent } from "./node/agent.ts";
+import type { MirrorPodReconciler } from "./mirrors.ts";
 import type { KubeletOptions } from "./options.ts";
-import type { PodContext } from "./pod/context.ts";
+import { type PodContext, recorder } from "./pod/context.ts";
 import type { PodManager } from "./pod/manager.ts";
 import type { KubeletSettings } from "./settings.ts";
 
@@ -18,11 +18,10 @@ export interface StaticPodSourceOptions {
   kubelet: KubeletOptions & KubeletSettings;
   context: PodContext;
   manager: PodManager;
-  node: NodeAgent;
+  mirrors: MirrorPodReconciler;
 }
 
 export class StaticPodSource {
-  readonly mirrors: MirrorPodReconciler;
   readonly #options: StaticPodSourceOptions;
   readonly #sources: { start(): Promise<void>; stop(): void }[] = [];
   /** By UID: the pods that `adaptPod` has changed, until the Node is registered. */
@@ -30,11 +29,9 @@ export class StaticPodSource {
   #holdTimer: { cancel(): void } | undefined;
 
   constructor(options: StaticPodSourceOptions) {
-    const { kubelet, context, node } = options;
-    const { log, clock, statuses } = context;
+    const { kubelet, context } = options;
+    const { log, clock } = context;
     this.#options = options;
-    const mirrorPods = new MirrorPods(kubelet.transport, () => node.node?.metadata.uid, log);
-    this.mirrors = new MirrorPodReconciler(mirrorPods, statuses, kubelet.nodeName, clock);
     const common = {
       nodeName: kubelet.nodeName,
       gates: gatesOf(kubelet),
@@ -44,11 +41,18 @@ export class StaticPodSource {
       delete: (pod: coreV1.Pod) => this.#delete(pod),
     };
     const { staticPodPath: path, staticPodURL: url, staticPodURLHeader: headers } = kubelet;
+    const { fileCheckFrequency, httpCheckFrequency } = kubelet;
+    const onDuplicate = (pod: coreV1.Pod): void => {
+      const message = `Error validating pod ${formatPod(pod)} from http due to duplicate pod name "${pod.metadata.name}", ignoring`;
+      recorder(context, pod)("Warning", "FailedValidation", message);
+    };
     if (path)
-      this.#sources.push(new StaticPods({ ...common, path, period: kubelet.fileCheckFrequency }));
+      this.#sources.push(
+        new StaticPods({ ...common, path, period: fileCheckFrequency, outlastsWrites: true }),
+      );
     if (url)
       this.#sources.push(
-        new UrlPods({ ...common, url, headers, period: kubelet.httpCheckFrequency }),
+        new UrlPods({ ...common, url, headers, period: httpCheckFrequency, onDuplicate }),
       );
   }
 
@@ -60,13 +64,11 @@ export class StaticPodSource {
   /** Call it once the Node is registered, and its pods are listed. */
   markSynced(): void {
     this.#release();
-    this.mirrors.markSynced();
   }
 
   stop(): void {
     this.#holdTimer?.cancel();
     for (const source of this.#sources) source.stop();
-    this.mirrors.stop();
   }
 
   #put(pod: coreV1.Pod): void {
@@ -74,13 +76,14 @@ export class StaticPodSource {
     // Nothing waits for such a pod, so it leaves the CPU to the node's registration.
     if (adapted !== pod && this.#held) this.#held.set(pod.metadata.uid!, adapted);
     else this.#options.manager.put(adapted);
-    this.mirrors.putStatic(pod);
+    this.#options.mirrors.putStatic(pod);
   }
 
   #delete(pod: coreV1.Pod): void {
     this.#held?.delete(pod.metadata.uid!);
-    this.#options.manager.delete(pod);
-    this.mirrors.deleteStatic(pod);
+    const { manager, mirrors } = this.#options;
+    manager.delete(pod);
+    mirrors.deleteStatic(pod, manager.waitForCleanup(pod));
   }
 
   #release(): void {

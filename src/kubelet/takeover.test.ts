@@ -77,12 +77,12 @@ test("a static pod is replaced while the API server lists no pods", async () => 
   await eventually(() => expect(runtime.calls).toEqual([STOP, ...START]));
 });
 
-test("an unchanged static pod keeps running, also beside a new manifest of its name", async () => {
+test("an unchanged static pod keeps running, also beside an earlier manifest of its name", async () => {
   await using fixture = await startMemoryNode();
   const { node, runtime } = fixture;
   await runStaticPod(fixture);
   await node.kubelet.stop();
-  for (const file of ["a.json", "z.json"]) writeManifest(node, "2", file);
+  writeManifest(node, "2", "a.json");
   await node.restart();
   await settle(fixture);
   expect(runtime.calls.filter((call) => call.startsWith("stop"))).toEqual([]);

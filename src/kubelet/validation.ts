@@ -2,6 +2,7 @@
 // parser has its own rules, and node/reserved.ts checks the node's capacity when the kubelet starts.
 import { formatDuration } from "../api/codec/time.ts";
 import { thresholdsOf } from "./model/thresholds.ts";
+import { nodeIPProblem } from "./node/addresses.ts";
 import { reservedCgroups } from "./node/reserved-cgroups.ts";
 import type { KubeletSettings } from "./settings.ts";
 import { shutdownGroups } from "./shutdown/groups.ts";
@@ -10,6 +11,10 @@ import { machineCpus } from "./topology/machine.ts";
 type Rule = (settings: KubeletSettings) => string | false;
 
 const rules: readonly Rule[] = [
+  ({ nodeIP }) => {
+    const problem = nodeIPProblem(nodeIP);
+    return problem !== undefined && `bad --node-ip ${JSON.stringify(nodeIP)}: ${problem}`;
+  },
   ({ imageGCLowThresholdPercent: low, imageGCHighThresholdPercent: high }) =>
     low >= high &&
     `imageGCLowThresholdPercent (--image-gc-low-threshold) ${low} must be less than imageGCHighThresholdPercent (--image-gc-high-threshold) ${high}`,

@@ -39,7 +39,7 @@ export const OWNER_ANNOTATION = "kubun.dev/kubelet-root";
 
 /** A pod's source: "api", unless it is a static pod. */
 export const CONFIG_SOURCE_ANNOTATION = "kubernetes.io/config.source";
-const CONFIG_SEEN_ANNOTATION = "kubernetes.io/config.seen";
+export const CONFIG_SEEN_ANNOTATION = "kubernetes.io/config.seen";
 export const CONFIG_HASH_ANNOTATION = "kubernetes.io/config.hash";
 
 /** Takes the annotations of a pod or of its sandbox. */
@@ -47,6 +47,13 @@ export const hasStaticSource = (annotations: Record<string, string> | undefined)
   (annotations?.[CONFIG_SOURCE_ANNOTATION] ?? "api") !== "api";
 
 export const isStaticPod = (pod: coreV1.Pod) => hasStaticSource(pod.metadata.annotations);
+
+/** A pod of the API server, without a claim of its author that it is static, and thus critical. */
+export function withApiSource(pod: coreV1.Pod): coreV1.Pod {
+  if (!isStaticPod(pod)) return pod;
+  const annotations = { ...pod.metadata.annotations, [CONFIG_SOURCE_ANNOTATION]: "api" };
+  return { ...pod, metadata: { ...pod.metadata, annotations } };
+}
 
 /** Whether a pod is node-critical or cluster-critical (upstream's IsCriticalPod). */
 export const isCritical = (pod: coreV1.Pod) =>

@@ -271,15 +271,11 @@ function withTransitionTime(
 /** Computes a pod's status. `pod.status` must hold the previous status. */
 export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): coreV1.PodStatus {
   const old = pod.status ?? {};
-  const termination =
-    input.termination ??
-    (old.phase === "Failed" && old.reason
-      ? { reason: old.reason, message: old.message ?? "" }
-      : undefined);
+  const { reason, message } = input.termination ?? (isTerminalPhase(old.phase) ? old : {});
   const common = {
     ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
-    ...(termination?.message ? { message: termination.message } : {}),
-    ...(termination ? { reason: termination.reason } : {}),
+    ...(message ? { message } : {}),
+    ...(reason ? { reason } : {}),
     startTime: old.startTime ?? timestamp(input.now),
     qosClass: old.qosClass ?? qosClass(pod.spec),
   };

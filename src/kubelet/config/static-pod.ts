@@ -9,7 +9,20 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import { apiReferenceOf } from "../../api/rules/pod-references.ts";
 import { validate } from "../../api/validation/mod.ts";
-import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labels.ts";
+import {
+  CONFIG_HASH_ANNOTATION,
+  CONFIG_SEEN_ANNOTATION,
+  CONFIG_SOURCE_ANNOTATION,
+} from "../../pod/labels.ts";
+
+/** Adds the toleration that keeps a static pod on a node with problems, or replaces a weaker one. */
+function toleratingNoExecute(tolerations: coreV1.Toleration[] = []): coreV1.Toleration[] {
+  const always: coreV1.Toleration = { operator: "Exists", effect: "NoExecute" };
+  const index = tolerations.findIndex(
+    ({ key, operator, effect }) => !key && operator === always.operator && effect === always.effect,
+  );
+  return index < 0 ? [...tolerations, always] : tolerations.with(index, always);
+}
 
 /** Builds a static pod from a manifest. Throws if the manifest is not a valid pod. */
 export function staticPod(
@@ -30,32 +43,36 @@ export function staticPod(
   ) as Partial<coreV1.Pod>;
   if (!pod.metadata?.name || !pod.spec?.containers?.length)
     throw new Error(`${file} does not describe a v1 Pod with a name and containers`);
-  const uid = createHash("md5")
-    .update(`host:${nodeName}file:${file}`)
-    .update(JSON.stringify(manifest))
-    .digest("hex");
+  const uid =
+    pod.metadata.uid ||
+    createHash("md5")
+      .update(`host:${nodeName}file:${file}`)
+      .update(JSON.stringify(manifest))
+      .digest("hex");
   const result: coreV1.Pod = structuredClone({
     apiVersion: "v1",
     kind: "Pod",
     metadata: {
       ...pod.metadata,
       name: `${pod.metadata.name}-${nodeName.toLowerCase()}`,
-      namespace: pod.metadata.namespace ?? "default",
-      uid: pod.metadata.uid ?? uid,
+      namespace: pod.metadata.namespace || "default",
+      uid,
       annotations: {
         ...pod.metadata.annotations,
         [CONFIG_HASH_ANNOTATION]: uid,
         [CONFIG_SOURCE_ANNOTATION]: source,
-        "kubernetes.io/config.seen": new Date().toISOString(),
+        [CONFIG_SEEN_ANNOTATION]: new Date().toISOString(),
       },
     },
     spec: {
       ...pod.spec,
-      tolerations: [...(pod.spec.tolerations ?? []), { operator: "Exists", effect: "NoExecute" }],
+      ...(source === "file" && { tolerations: toleratingNoExecute(pod.spec.tolerations) }),
       nodeName,
     },
   });
-  // The API server has not validated this pod, and its names become directory names.
+  // The API server has not validated this pod, and its UID and names become directory names.
+  if (uid.includes("/") || uid === "." || uid === "..")
+    throw new Error(`${file}: invalid pod: metadata.uid: must be usable as a directory name`);
   kind.defaults?.(result, gates);
   const errors = validate(kind, result, undefined, "", gates);
   if (errors.length > 0)

@@ -32,6 +32,7 @@ test("a static pod is validated, because its names become directory names", () =
       file({ name: "../../home" }),
       's.yaml: invalid pod: metadata.name: Invalid value: "../../home-n1"',
     ],
+    [file({ uid: "../up" }), "invalid pod: metadata.uid"],
     [file({ namespace: "../up" }), "invalid pod: metadata.namespace"],
     [
       file({}, { volumes: [{ name: "../../v", emptyDir: {} }] }),

@@ -1,33 +1,34 @@
 // Static pods (staticPodPath). Each runs while its manifest file exists, and appears in the API as
 // a mirror pod.
 
-import type { FSWatcher } from "node:fs";
+import type { FSWatcher, Stats } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { MIRROR_ANNOTATION } from "../../api/rules/well-known.ts";
-import { isAlreadyExists, isNotFound } from "../../api/status.ts";
-import { pods } from "../../client/resources.ts";
-import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
-import { CONFIG_HASH_ANNOTATION } from "../../pod/labels.ts";
+import { fullNameOf, MAX_MANIFEST_SIZE, PodSet, type PodSink } from "./pod-set.ts";
 import { CHECK_FREQUENCY } from "./settings.ts";
 
 /** Milliseconds to wait after a change, because editors write a file in several steps. */
 const DEBOUNCE_DELAY = 20;
+/** Milliseconds between attempts to watch a path that does not exist. */
+const MISSING_PATH_PERIOD = 1000;
 
-export interface StaticPodsOptions {
+export interface StaticPodsOptions extends PodSink {
   path: string;
   /** Milliseconds between reads of the manifests, in case the file watcher misses a change. */
   period?: number;
+  /**
+   * Whether a manifest that becomes invalid keeps its pods until the periodic read, because it may
+   * be half written.
+   */
+  outlastsWrites?: boolean;
   nodeName: string;
   gates: FeatureGates;
-  put(pod: coreV1.Pod): void;
-  delete(pod: coreV1.Pod): void;
   log: Logger;
   clock: Clock;
 }
@@ -37,32 +38,35 @@ interface ValidFile {
   pods: readonly coreV1.Pod[];
 }
 
+/** Throws for other errors than a missing file, which must not look like a removed manifest. */
+const statIfPresent = (path: string): Promise<Stats | undefined> =>
+  stat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT" && error.code !== "ENOTDIR") throw error;
+    return undefined;
+  });
+
 export class StaticPods {
   readonly #o: StaticPodsOptions;
-  #pods = new Map<string, coreV1.Pod>();
+  readonly #pods: PodSet;
   /** By path, so that the periodic read parses no file again. */
   #valid = new Map<string, ValidFile>();
   #errors = new Map<string, Error>();
   #watcher: FSWatcher | undefined;
+  /** The inode and creation time of what is watched. A replaced path needs another watcher. */
+  #watched: string | undefined;
   #timer: Timer | undefined;
   #reading: Promise<void> = Promise.resolve();
+  #isStopped = false;
 
   constructor(options: StaticPodsOptions) {
     this.#o = options;
+    this.#pods = new PodSet(options);
   }
 
   /** Resolves when the existing manifests have been read. */
   async start(): Promise<void> {
-    try {
-      this.#watcher = watchDirectory(this.#o.path, () => this.#scheduleRead(DEBOUNCE_DELAY));
-    } catch (error) {
-      this.#o.log.warn("Failed to watch the static pod path; falling back to polling", {
-        path: this.#o.path,
-        err: error,
-      });
-    }
-    this.#scheduleRead(this.#o.period ?? CHECK_FREQUENCY);
-    this.#reading = this.#read();
+    this.#scheduleRead(this.#period, false);
+    this.#reading = this.#read(false);
     await this.#reading;
   }
 
@@ -72,133 +76,105 @@ export class StaticPods {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#watcher?.close();
-    this.#scheduleRead = () => {};
   }
 
-  #scheduleRead = (ms: number): void => {
+  get #period(): number {
+    return this.#o.period ?? CHECK_FREQUENCY;
+  }
+
+  #scheduleRead(ms: number, isAfterChange: boolean): void {
+    if (this.#isStopped) return;
+    const { clock, log, path } = this.#o;
+    const read = (): void => {
+      // Before the read, or it would cancel the timer of a change that comes meanwhile.
+      this.#scheduleRead(this.#period, false);
+      this.#reading = this.#reading
+        .then(() => this.#read(isAfterChange))
+        .catch((error: unknown) =>
+          log.error("Failed to read the static pod path; will retry", error, { path }),
+        );
+    };
     this.#timer?.cancel();
-    this.#timer = this.#o.clock.after(
-      ms,
-      () => {
-        // Before the read, or it would cancel the timer of a change that comes meanwhile.
-        this.#scheduleRead(this.#o.period ?? CHECK_FREQUENCY);
-        this.#reading = this.#reading
-          .then(() => this.#read())
-          .catch((error: unknown) =>
-            this.#o.log.error("Failed to read the static pod path; will retry", error, {
-              path: this.#o.path,
-            }),
-          );
-      },
-      UNREF,
-    );
-  };
+    this.#timer = clock.after(ms, read, UNREF);
+  }
+
+  #watch(found: Stats | undefined): void {
+    const { path, log } = this.#o;
+    if (!found) this.#scheduleRead(Math.min(MISSING_PATH_PERIOD, this.#period), false);
+    const identity = found && `${found.ino} ${found.birthtimeMs}`;
+    if (identity === this.#watched || this.#isStopped) return;
+    this.#watched = identity;
+    this.#watcher?.close();
+    if (!found) return;
+    try {
+      this.#watcher = watchDirectory(path, () => this.#scheduleRead(DEBOUNCE_DELAY, true));
+    } catch (err) {
+      log.warn("Failed to watch the static pod path; falling back to polling", { path, err });
+    }
+  }
 
   async #files(): Promise<string[]> {
-    const found = await stat(this.#o.path).catch(() => undefined);
+    const { path } = this.#o;
+    const found = await statIfPresent(path);
+    this.#watch(found);
     if (!found) return [];
-    if (!found.isDirectory()) return [this.#o.path];
-    return (await readdir(this.#o.path))
-      .filter((f) => !f.startsWith("."))
-      .map((f) => join(this.#o.path, f));
+    if (!found.isDirectory()) return [path];
+    const names = (await readdir(path)).filter((name) => !name.startsWith("."));
+    return names.sort().map((name) => join(path, name));
   }
 
-  async #read(): Promise<void> {
-    const next = new Map<string, coreV1.Pod>();
+  /** Adds the file's pods to `pods`, also those before an invalid document, at which it throws. */
+  async #load(file: string, pods: coreV1.Pod[]): Promise<string | undefined> {
+    const found = await statIfPresent(file);
+    // Reading a FIFO would wait for a writer.
+    if (!found?.isFile()) return undefined;
+    if (found.size > MAX_MANIFEST_SIZE)
+      throw new Error(`${file} exceeds ${MAX_MANIFEST_SIZE >> 20} MiB`);
+    const text = decodeText(await readFile(file));
+    const known = this.#valid.get(file);
+    if (known?.text === text) pods.push(...known.pods);
+    else {
+      const { staticPodsIn } = await import("./static-pod.ts");
+      for (const pod of staticPodsIn(text, this.#o.nodeName, file, this.#o.gates)) pods.push(pod);
+    }
+    return text;
+  }
+
+  async #read(isAfterChange: boolean): Promise<void> {
+    const { log, outlastsWrites } = this.#o;
+    const byName = new Map<string, { file: string; pod: coreV1.Pod }>();
     const valid = new Map<string, ValidFile>();
     const errors = new Map<string, Error>();
     for (const file of await this.#files()) {
+      const pods: coreV1.Pod[] = [];
       try {
-        const text = decodeText(await readFile(file));
-        const known = this.#valid.get(file);
-        const found =
-          known?.text === text
-            ? known.pods
-            : (await import("./static-pod.ts")).staticPodsIn(
-                text,
-                this.#o.nodeName,
-                file,
-                this.#o.gates,
-              );
-        const ofFile: coreV1.Pod[] = [];
-        for (const pod of found) {
-          next.set(pod.metadata.uid!, this.#pods.get(pod.metadata.uid!) ?? pod);
-          ofFile.push(pod);
-        }
-        valid.set(file, { text, pods: ofFile });
+        const text = await this.#load(file, pods);
+        if (text === undefined) continue;
+        valid.set(file, { text, pods });
       } catch (error) {
         errors.set(file, error as Error);
-        this.#o.log.error("Could not process manifest file", error, { file });
+        log.error("Could not process manifest file", error, { file });
+      }
+      const isBroken = errors.has(file) || pods.length === 0;
+      const kept = isBroken && isAfterChange && outlastsWrites ? this.#valid.get(file) : undefined;
+      if (kept) valid.set(file, kept);
+      for (const pod of kept?.pods ?? pods) {
+        const name = fullNameOf(pod);
+        const ignored = byName.get(name)?.file;
+        if (ignored)
+          log.warn("Two manifests describe one static pod; the last one runs", {
+            pod: name,
+            file,
+            ignored,
+          });
+        byName.set(name, { file, pod });
       }
     }
-    for (const [uid, pod] of this.#pods) if (!next.has(uid)) this.#o.delete(pod);
-    for (const [uid, pod] of next) if (!this.#pods.has(uid)) this.#o.put(pod);
-    this.#pods = next;
     this.#valid = valid;
     this.#errors = errors;
-  }
-}
-
-/** Creates and deletes mirror pods. The methods return false if a retry is needed. */
-export class MirrorPods {
-  readonly #transport: ApiTransport;
-  readonly #nodeUid: () => string | undefined;
-  readonly #log: Logger;
-
-  constructor(transport: ApiTransport, nodeUid: () => string | undefined, log: Logger) {
-    this.#transport = transport;
-    this.#nodeUid = nodeUid;
-    this.#log = log;
-  }
-
-  async create(pod: coreV1.Pod, nodeName: string): Promise<boolean> {
-    const { uid: _, ...metadata } = pod.metadata;
-    const owner = this.#nodeUid();
-    const mirror = {
-      ...pod,
-      metadata: {
-        ...metadata,
-        annotations: {
-          ...metadata.annotations,
-          [MIRROR_ANNOTATION]: metadata.annotations?.[CONFIG_HASH_ANNOTATION],
-        },
-        ...(owner
-          ? {
-              ownerReferences: [
-                { apiVersion: "v1", kind: "Node", name: nodeName, uid: owner, controller: true },
-              ],
-            }
-          : {}),
-      },
-      status: undefined,
-    };
-    try {
-      await this.#transport.create({ ...pods, namespace: metadata.namespace! }, mirror);
-    } catch (error) {
-      if (isAlreadyExists(error)) return true;
-      this.#log.warn("Failed creating a mirror pod", {
-        pod: `${metadata.namespace}/${metadata.name}`,
-        err: error,
-      });
-      return false;
-    }
-    return true;
-  }
-
-  async delete(mirror: coreV1.Pod): Promise<boolean> {
-    const { namespace, name, uid } = mirror.metadata;
-    try {
-      await this.#transport.delete(
-        { ...pods, namespace: namespace!, name: name! },
-        { gracePeriodSeconds: 0, preconditions: { uid } },
-      );
-    } catch (error) {
-      if (isNotFound(error)) return true;
-      this.#log.warn("Failed deleting a mirror pod", { pod: `${namespace}/${name}`, err: error });
-      return false;
-    }
-    return true;
+    this.#pods.replace(Array.from(byName.values(), ({ pod }) => pod));
   }
 }

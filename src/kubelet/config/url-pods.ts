@@ -3,17 +3,19 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { externalFetch } from "../../platform/http/external.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
+import { fullNameOf, MAX_MANIFEST_SIZE, PodSet } from "./pod-set.ts";
 import type { HeaderList } from "./settings.ts";
 import type { StaticPodsOptions } from "./static-pods.ts";
 
-/** Milliseconds, and bytes of an answer, as upstream. */
+/** Milliseconds, as upstream. */
 const TIMEOUT = 10_000;
-const MAX_SIZE = 10 << 20;
 
-export interface UrlPodsOptions extends Omit<StaticPodsOptions, "path"> {
+export interface UrlPodsOptions extends Omit<StaticPodsOptions, "path" | "outlastsWrites"> {
   url: string;
   headers: HeaderList;
   period: number;
+  /** Called for a pod that is left out, because an earlier one has its name. */
+  onDuplicate(pod: coreV1.Pod): void;
 }
 
 async function readBody(response: Response): Promise<Buffer> {
@@ -21,7 +23,8 @@ async function readBody(response: Response): Promise<Buffer> {
   let size = 0;
   for await (const chunk of response.body ?? []) {
     size += chunk.length;
-    if (size > MAX_SIZE) throw new Error(`the answer exceeds ${MAX_SIZE >> 20} MiB`);
+    if (size > MAX_MANIFEST_SIZE)
+      throw new Error(`the answer exceeds ${MAX_MANIFEST_SIZE >> 20} MiB`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
@@ -30,11 +33,12 @@ async function readBody(response: Response): Promise<Buffer> {
 export class UrlPods {
   readonly #o: UrlPodsOptions;
   readonly #stop = new AbortController();
-  #pods = new Map<string, coreV1.Pod>();
+  readonly #pods: PodSet;
   #text: string | undefined;
 
   constructor(options: UrlPodsOptions) {
     this.#o = options;
+    this.#pods = new PodSet(options);
   }
 
   /** Resolves after the first attempt, so that the pods that still run are not taken for orphans. */
@@ -64,11 +68,12 @@ export class UrlPods {
     if (response.status !== 200) throw new Error(`the server answered ${response.status}`);
     const { staticPodsAt } = await import("./static-pod.ts");
     if (text === this.#text || signal.aborted) return;
-    const found = staticPodsAt(text, nodeName, url, gates);
-    const next = new Map(found.map((pod) => [pod.metadata.uid!, pod]));
-    for (const [uid, pod] of this.#pods) if (!next.has(uid)) this.#o.delete(pod);
-    for (const [uid, pod] of next) if (!this.#pods.has(uid)) this.#o.put(pod);
-    this.#pods = next;
+    const byName = new Map<string, coreV1.Pod>();
+    for (const pod of staticPodsAt(text, nodeName, url, gates)) {
+      if (byName.has(fullNameOf(pod))) this.#o.onDuplicate(pod);
+      else byName.set(fullNameOf(pod), pod);
+    }
+    this.#pods.replace(byName.values());
     this.#text = text;
   }
 }

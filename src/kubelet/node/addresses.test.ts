@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { givenIPs, hostIPsOf } from "./addresses.ts";
+import { givenIPs, hostIPsOf, nodeIPProblem } from "./addresses.ts";
 
 test("an unspecified --node-ip gives no address", () => {
   expect([undefined, "0.0.0.0", "::", "10.0.0.1, fd00::1"].map((ip) => givenIPs(ip))).toEqual([
@@ -23,4 +23,11 @@ test("hostIPs are the first internal address, or else external one, and one of t
   expect(
     of("ExternalIP 192.0.2.1", "ExternalIP fd00::1", "InternalIP 10.0.0.1", "InternalIP 10.0.0.2"),
   ).toEqual(["10.0.0.1", "fd00::1"]);
+});
+
+test("--node-ip is one address or a dual-stack pair, and other text is ignored", () => {
+  expect(givenIPs("eth0")).toEqual([]);
+  expect(nodeIPProblem("10.0.0.1,fd00::1")).toBeUndefined();
+  expect(nodeIPProblem("10.0.0.1,10.0.0.2")).toContain("a dual-stack pair");
+  expect(nodeIPProblem("10.0.0.1,::")).toContain("cannot include");
 });

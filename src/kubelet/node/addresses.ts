@@ -1,5 +1,5 @@
 // The node's addresses: from --node-ip, from the default route, or from a cloud controller manager.
-import { isIPv6 } from "node:net";
+import { isIP, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readText } from "../../platform/files.ts";
@@ -14,14 +14,32 @@ export const uninitializedTaint: coreV1.Taint = {
   effect: "NoSchedule",
 };
 
+const LINK_LOCAL = /^(fe80:|169\.254\.)/;
+
 type Family = "IPv4" | "IPv6";
 
-/** The addresses of --node-ip. None if it is unset, or only names a family as 0.0.0.0 and :: do. */
-export const givenIPs = (nodeIP = ""): string[] =>
+const isUnspecified = (ip: string): boolean => ip === "0.0.0.0" || ip === "::";
+
+/** As upstream, what is no IP is left out. */
+const parseIPs = (nodeIP = ""): string[] =>
   nodeIP
     .split(",")
     .map((ip) => ip.trim())
-    .filter((ip) => !["", "0.0.0.0", "::"].includes(ip));
+    .filter((ip) => isIP(ip) !== 0);
+
+/** The addresses of --node-ip. None if it is unset, or only names a family as 0.0.0.0 and :: do. */
+export const givenIPs = (nodeIP?: string): string[] =>
+  parseIPs(nodeIP).filter((ip) => !isUnspecified(ip));
+
+/** Why upstream's kubelet would not start with this --node-ip. */
+export function nodeIPProblem(nodeIP: string | undefined): string | undefined {
+  const ips = parseIPs(nodeIP);
+  if (new Set(ips.map(isIP)).size < ips.length)
+    return "must contain either a single IP or a dual-stack pair of IPs";
+  if (ips.length > 1 && ips.some(isUnspecified))
+    return "dual-stack node IP cannot include '0.0.0.0' or '::'";
+  return undefined;
+}
 
 function defaultInterface(family: Family): string | undefined {
   const rows = (file: string): string[][] =>
@@ -38,7 +56,7 @@ export function defaultIP(nodeIP?: string, before?: string): string {
   const all = networkInterfaces();
   const families: Family[] = nodeIP === "::" ? ["IPv6", "IPv4"] : ["IPv4", "IPv6"];
   const pick = (name: string | undefined, family: Family): string | undefined =>
-    all[name ?? ""]?.find((a) => !a.internal && a.family === family && !/^fe80:/.test(a.address))
+    all[name ?? ""]?.find((a) => !a.internal && a.family === family && !LINK_LOCAL.test(a.address))
       ?.address;
   for (const family of families) {
     const candidates = [

@@ -5,7 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { notFound } from "../../api/status.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
-import { nodes } from "../../client/resources.ts";
+import { leases, nodes } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -20,7 +20,11 @@ import { nodeOptions } from "./settings.ts";
 
 const target = { ...nodes, name: "n1" };
 const cri = {
-  runtime: { status: async () => ({ runtimeHandlers: [] }) },
+  runtime: {
+    status: async () => ({ runtimeHandlers: [] }),
+    version: async () => ({ runtimeName: "test", runtimeVersion: "1" }),
+    updateRuntimeConfig: () => Promise.reject(new RpcError(Code.Unimplemented, "no such call")),
+  },
   image: { listImages: async () => ({ images: [] }) },
 } as unknown as Cri;
 
@@ -48,7 +52,8 @@ beforeEach(async () => {
     maxPods: 110,
     rootDir: tmpdir(),
     port: () => 10250,
-    runtimeVersion: "test://1",
+    podCIDR: "10.244.0.0/24",
+    unschedulable: true,
     allocatable: {},
     pressureConditions: () => [],
     devices: () => ({ capacity: {}, allocatable: {} }),
@@ -132,11 +137,60 @@ test("retries of the Lease do not multiply while its namespace is missing", asyn
   using _patch = spyOn(api, "patch").mockImplementation(missing);
   using create = spyOn(api, "create").mockImplementation(missing);
   for (let step = 0; step < 300; step++) {
-    create.mockClear();
+    if (step === 250) create.mockClear();
     clock.advance(200);
     await nextTurn();
   }
-  expect(create).toHaveBeenCalledTimes(1);
+  expect(create.mock.calls.length).toBeWithin(1, 3);
+});
+
+test.each([
+  ["fails", () => Promise.reject(new Error("connection reset")), 12_000],
+  ["gets no answer", () => new Promise<never>(() => {}), 22_000],
+])("a renewal that %s is repeated long before the Lease ends", async (_, fail, within) => {
+  const lease = { ...leases, namespace: "kube-node-lease", name: "n1" };
+  const first = await eventually(() => api.get(lease));
+  const patch = api.patch.bind(api);
+  let hasFailed = false;
+  using _patch = spyOn(api, "patch").mockImplementation((...args) => {
+    if (args[0].resource !== "leases" || hasFailed) return patch(...args);
+    hasFailed = true;
+    return fail();
+  });
+  for (let waited = 0; waited < within; waited += 200) {
+    clock.advance(200);
+    await nextTurn();
+  }
+  expect(await api.get(lease)).not.toEqual(first);
+});
+
+test("an update keeps what others wrote to the status after the kubelet read it", async () => {
+  const status = { ...target, subresource: "status" };
+  const othersWrite = (value: string) => ({
+    volumesAttached: [{ name: value, devicePath: "" }],
+    capacity: { "example.com/dongle": value },
+    conditions: [{ type: "NetworkUnavailable", status: "False", reason: `Reason${value}` }],
+  });
+  await api.patch(status, "strategic", { status: othersWrite("1") });
+  await agent.update();
+  await nextTurn();
+  const stale = await api.get<coreV1.Node>(target);
+  await api.patch(status, "strategic", { status: othersWrite("2") });
+  address = "10.0.0.2";
+  {
+    using _ = spyOn(api, "get").mockResolvedValueOnce(stale);
+    await agent.update();
+  }
+  const { conditions: all, ...rest } = (await api.get<coreV1.Node>(target)).status!;
+  const { conditions: theirs, ...expected } = othersWrite("2");
+  expect(rest).toMatchObject({ ...expected, addresses: [{ address }, { address: "n1" }] });
+  expect<unknown>(all).toContainEqual(theirs[0]);
+});
+
+test("a node that registers as unschedulable has that taint from the start", async () => {
+  expect((await api.get<coreV1.Node>(target)).spec.taints).toEqual([
+    { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" },
+  ]);
 });
 
 test.each(["capacity", "addresses", "daemonEndpoints", "nodeInfo", "conditions"])(

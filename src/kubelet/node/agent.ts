@@ -1,6 +1,7 @@
 // Registers the Node, updates its status on changes, and renews its Lease.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { nodeTaints } from "../../api/rules/well-known.ts";
 import { isAlreadyExists, isNotFound } from "../../api/status.ts";
 import type { EventSink, EventType } from "../../client/events.ts";
 import { nodes } from "../../client/resources.ts";
@@ -9,31 +10,20 @@ import { FailureLog } from "../../platform/failure-log.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, UNREF, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { type Cri, formatRpcError, isDeadlineExceeded } from "../cri/client.ts";
+import type { Cri } from "../cri/client.ts";
 import { givenIPs, hostIPsOf, PROVIDED_IP_ANNOTATION, uninitializedTaint } from "./addresses.ts";
-import { nodeEvents, rebootEvent, statusEvent } from "./events.ts";
+import { nodeEvents, rebootEvent } from "./events.ts";
 import { NodeLease } from "./lease.ts";
 import { fileSystemCapacity, type Machine } from "./machine.ts";
+import { registrationPatch, statusPatch } from "./patch.ts";
+import { RuntimeStatus } from "./runtime-status.ts";
 import type { NodeStatusSettings } from "./settings.ts";
-import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } from "./status.ts";
+import { type NodeInput, nodeObject, nodeStatus } from "./status.ts";
 
-/**
- * Milliseconds to reuse the runtime's last status while Status calls time out, as upstream. A
- * NotReady node loses its endpoints.
- */
-const MAX_RUNTIME_STATUS_AGE = 30_000;
 const INITIAL_RETRY_DELAY = 20;
 const MAX_RETRY_DELAY = 2000;
-const NETWORK_NOT_READY = "container runtime network not ready";
 
-/**
- * The CRI's required conditions, with the message for each. Others, such as
- * ContainerdHasNoDeprecationWarnings, only inform.
- */
-const requiredConditions: ReadonlyMap<string, string> = new Map([
-  ["RuntimeReady", "container runtime not ready"],
-  ["NetworkReady", NETWORK_NOT_READY],
-]);
+const unschedulableTaint: coreV1.Taint = { key: nodeTaints.unschedulable, effect: "NoSchedule" };
 
 export interface NodeAgentOptions {
   transport: ApiTransport;
@@ -58,7 +48,6 @@ export interface NodeAgentOptions {
   maxPods: number;
   rootDir: string;
   port(): number;
-  runtimeVersion: string;
   declaredFeatures?: readonly string[];
   allocatable: Record<string, string>;
   /** Resources of device plugins. */
@@ -77,19 +66,13 @@ export class NodeAgent {
   readonly #stop = new AbortController();
   #node: coreV1.Node | undefined;
   #lastReport = Number.NEGATIVE_INFINITY;
-  #lastRuntimeResponse = Number.NEGATIVE_INFINITY;
   #ready = false;
-  #lastReadyEvent = "";
   /** The Node after the last status update, whose changes have their events. */
   #lastUpdated: coreV1.Node | undefined;
-  #images: coreV1.ContainerImage[] = [];
   #volumesInUse: readonly string[] = [];
-  #handlers: coreV1.NodeRuntimeHandler[] = [];
-  #features: coreV1.NodeFeatures | undefined;
   #updating: Promise<void> | undefined;
   #updatePending = false;
-  #podCidr = "";
-  #runtimeProblems: string[] = ["container runtime status check may not have completed yet"];
+  readonly #runtime: RuntimeStatus;
   readonly #nodeFailures: FailureLog;
   readonly #lease: NodeLease;
 
@@ -98,6 +81,7 @@ export class NodeAgent {
     const { log, clock, name, transport } = this.#o;
     const common = { log, clock, fields: { node: name, server: transport.host } };
     this.#nodeFailures = new FailureLog({ ...common, recovery: "Updated the node" });
+    this.#runtime = new RuntimeStatus(options.cri, log, clock);
     this.#lease = new NodeLease({
       transport,
       name,
@@ -113,7 +97,7 @@ export class NodeAgent {
    * The reasons why the node is not ready. Empty once it is ready and the API server knows that.
    */
   get notReadyReasons(): string[] {
-    return this.#ready ? [] : [...this.#runtimeProblems, ...this.#o.notReadyReasons()];
+    return this.#ready ? [] : [...this.#runtime.problems, ...this.#o.notReadyReasons()];
   }
 
   get leaseProblem(): string | undefined {
@@ -122,7 +106,7 @@ export class NodeAgent {
 
   /** What is wrong with the runtime. The pod network is often installed only once this is nothing. */
   get healthProblem(): string | undefined {
-    return this.#runtimeProblems.find((problem) => !problem.startsWith(NETWORK_NOT_READY));
+    return this.#runtime.healthProblem;
   }
 
   /** The names and addresses for a serving certificate. None until a cloud provider has set an IP. */
@@ -156,13 +140,12 @@ export class NodeAgent {
 
   /** Resolves once the Node is registered. Updates continue in the background. */
   async start(): Promise<void> {
-    await this.#checkRuntime();
+    await this.#runtime.check();
     await this.#register();
     this.#event("Normal", "Starting", "Starting kubelet.");
-    const lease = this.#lease;
-    void lease.renew().then(() => this.#every(lease.period, () => lease.renew()));
+    void this.#lease.run();
     void this.#untilReady();
-    void this.#every(this.#o.settings.nodeStatusUpdateFrequency, () => this.update());
+    void this.#updatePeriodically();
   }
 
   async stop(): Promise<void> {
@@ -170,12 +153,13 @@ export class NodeAgent {
     await waitAtMost(this.#updating, 200, this.#o.clock);
   }
 
-  async #every(ms: number, work: () => Promise<void>): Promise<void> {
+  async #updatePeriodically(): Promise<void> {
+    const ms = this.#o.settings.nodeStatusUpdateFrequency;
     const { signal } = this.#stop;
     while (!signal.aborted) {
       // Jitter spreads out nodes that started together.
       await wait(this.#o.clock, ms * (1 + 0.04 * Math.random()), signal);
-      if (!signal.aborted) await work();
+      if (!signal.aborted) await this.update();
     }
   }
 
@@ -193,61 +177,8 @@ export class NodeAgent {
     }
   }
 
-  async #checkRuntime(): Promise<void> {
-    const problems: string[] = [];
-    try {
-      const response = await this.#o.cri.runtime.status({}, { timeout: 5000 });
-      this.#lastRuntimeResponse = this.#o.clock.elapsed();
-      for (const c of response.status?.conditions ?? []) {
-        const what = requiredConditions.get(c.type);
-        if (what && !c.status)
-          problems.push(`${what}: ${c.type}=false reason:${c.reason} message:${c.message}`);
-      }
-      this.#handlers = response.runtimeHandlers.map((h) => ({
-        name: h.name,
-        ...(h.features
-          ? {
-              features: {
-                recursiveReadOnlyMounts: h.features.recursiveReadOnlyMounts,
-                userNamespaces: h.features.userNamespaces,
-              },
-            }
-          : {}),
-      }));
-      // containerd lists them in random order.
-      this.#handlers.sort((a, b) => (a.name! < b.name! ? -1 : 1));
-      if (response.features)
-        this.#features = { supplementalGroupsPolicy: response.features.supplementalGroupsPolicy };
-    } catch (error) {
-      if (
-        isDeadlineExceeded(error) &&
-        this.#o.clock.elapsed() - this.#lastRuntimeResponse < MAX_RUNTIME_STATUS_AGE
-      )
-        return;
-      problems.push(`container runtime is down: ${formatRpcError(error)}`);
-    }
-    this.#runtimeProblems = problems;
-  }
-
   async #listVolumes(): Promise<void> {
     this.#volumesInUse = await this.#o.volumesInUse();
-  }
-
-  async #listImages(): Promise<void> {
-    const maxImages = this.#o.settings.nodeStatusMaxImages;
-    try {
-      const { images } = await this.#o.cri.image.listImages({}, { timeout: 5000 });
-      this.#images = images
-        .map((i) => ({
-          names: [...i.repoDigests, ...i.repoTags].slice(0, 5),
-          sizeBytes: Number(i.size),
-        }))
-        .filter((i) => i.names.length > 0)
-        .sort((a, b) => b.sizeBytes - a.sizeBytes)
-        .slice(0, maxImages < 0 ? undefined : maxImages);
-    } catch (error) {
-      this.#o.log.warn("Failed to list images for the node status", { err: formatRpcError(error) });
-    }
   }
 
   get #hasCloudProvider(): boolean {
@@ -279,38 +210,20 @@ export class NodeAgent {
     else if (findIP) ips[0] = findIP(ips[0]!);
   }
 
-  /** The strategic merge patch for a status. Conditions are merged by type, so other writers' are kept. */
-  #statusPatch(
-    before: coreV1.NodeStatus,
-    { addresses = [], ...status }: coreV1.NodeStatus,
-  ): object {
-    // A cloud controller manager may have changed them since they were read.
-    const keepsAddresses = this.#hasCloudProvider && Boolean(before.addresses?.length);
-    const annotations = { [PROVIDED_IP_ANNOTATION]: this.#providedIP ?? null };
-    return {
-      ...(this.#hasProvidedIP ? {} : { metadata: { annotations } }),
-      status: keepsAddresses
-        ? status
-        : { ...status, addresses: [{ $patch: "replace" }, ...addresses] },
-    };
-  }
-
-  get #hasProvidedIP(): boolean {
-    return this.#node?.metadata.annotations?.[PROVIDED_IP_ANNOTATION] === this.#providedIP;
-  }
-
   #input(): NodeInput {
     const { machine, name, labels, taints, podCIDR, maxPods } = this.#o;
     const providedIP = this.#providedIP;
-    const needsTaint =
-      this.#hasCloudProvider && !taints.some(({ key }) => key === uninitializedTaint.key);
+    const implied = [
+      ...(this.#o.unschedulable ? [unschedulableTaint] : []),
+      ...(this.#hasCloudProvider ? [uninitializedTaint] : []),
+    ].filter(({ key }) => !taints.some((given) => given.key === key));
     return {
       name,
       addresses: this.#addresses(),
       ...(providedIP && { annotations: { [PROVIDED_IP_ANNOTATION]: providedIP } }),
       machine,
       labels,
-      taints: needsTaint ? [...taints, uninitializedTaint] : taints,
+      taints: [...taints, ...implied],
       providerID: this.#o.providerID,
       unschedulable: this.#o.unschedulable,
       podCIDR,
@@ -319,13 +232,13 @@ export class NodeAgent {
       devices: this.#o.devices().capacity,
       port: this.#o.port(),
       storage: fileSystemCapacity(this.#o.rootDir).total,
-      runtimeVersion: this.#o.runtimeVersion,
+      runtimeVersion: this.#runtime.version,
       declaredFeatures: this.#o.declaredFeatures,
-      runtimeHandlers: this.#handlers,
-      ...(this.#features ? { features: this.#features } : {}),
-      images: this.#images,
+      runtimeHandlers: this.#runtime.handlers,
+      features: this.#runtime.features,
+      images: this.#runtime.images,
       volumesInUse: this.#volumesInUse,
-      notReadyReasons: [...this.#runtimeProblems, ...this.#o.notReadyReasons()],
+      notReadyReasons: [...this.#runtime.problems, ...this.#o.notReadyReasons()],
       pressureConditions: this.#o.pressureConditions(),
       now: this.#o.clock.now(),
     };
@@ -374,15 +287,13 @@ export class NodeAgent {
           return this.#createOrUpdate();
         });
     }
-    const labels = { ...existing.metadata.labels, ...nodeLabels(this.#input()) };
-    const changed = Object.entries(labels).some(([k, v]) => existing.metadata.labels?.[k] !== v);
-    // `kubun join` creates the Node before its kubelet starts.
-    const providerID = existing.spec?.providerID ? undefined : this.#o.providerID;
-    if (!changed && !providerID) return existing;
-    return this.#o.transport.patch<coreV1.Node>({ ...nodes, name: this.#o.name }, "strategic", {
-      metadata: { labels },
-      ...(providerID && { spec: { providerID } }),
-    });
+    const patch = registrationPatch(existing, nodeObject(this.#input()));
+    if (!patch) return existing;
+    return this.#o.transport.patch<coreV1.Node>(
+      { ...nodes, name: this.#o.name },
+      "strategic",
+      patch,
+    );
   }
 
   /** Reports the volumes in use. Throws if the Node's status does not list `added` afterwards. */
@@ -416,35 +327,32 @@ export class NodeAgent {
       const node = this.#get();
       await Promise.allSettled([
         node,
-        this.#checkRuntime(),
-        this.#listImages(),
+        this.#runtime.check(),
+        this.#runtime.listImages(this.#o.settings.nodeStatusMaxImages),
         this.#listVolumes(),
       ]);
       this.#node = await node;
       this.#updateHostIPs();
+      const stored = this.#node;
       const input = this.#input();
-      const before = this.#node.status ?? {};
-      const status = nodeStatus(input, before);
-      const reboot = rebootEvent(this.#node, input.machine.info.bootID);
-      if (
-        statusChanged(before, status) ||
-        !this.#hasProvidedIP ||
-        this.#o.clock.elapsed() - this.#lastReport >= this.#o.settings.nodeStatusReportFrequency
-      ) {
-        this.#node = await this.#o.transport.patch<coreV1.Node>(
-          { ...nodes, name: this.#o.name, subresource: "status" },
-          "strategic",
-          this.#statusPatch(before, status),
-        );
+      const status = nodeStatus(input, stored.status);
+      const reboot = rebootEvent(stored, input.machine.info.bootID);
+      const sinceReport = this.#o.clock.elapsed() - this.#lastReport;
+      const isDue = sinceReport >= this.#o.settings.nodeStatusReportFrequency;
+      const patch = statusPatch(stored, status, input, isDue);
+      if (patch) {
+        const target = { ...nodes, name: this.#o.name, subresource: "status" };
+        this.#node = await this.#o.transport.patch<coreV1.Node>(target, "strategic", patch);
         this.#lastReport = this.#o.clock.elapsed();
       }
       const updated = { ...this.#node, status };
-      for (const event of nodeEvents(this.#lastUpdated, updated)) this.#event(...event);
+      // The stored conditions count, because the controller sets them to Unknown during an outage.
+      const before = this.#lastUpdated && { ...this.#lastUpdated, status: stored.status };
+      for (const event of nodeEvents(before, updated)) this.#event(...event);
       if (reboot) this.#event(...reboot);
       this.#lastUpdated = updated;
       await this.#updatePodCidr();
       this.#ready = input.notReadyReasons.length === 0;
-      this.#recordReadyEvent(status);
       this.#nodeFailures.succeeded();
     } catch (error) {
       if (isNotFound(error) && this.#o.register) return this.#register();
@@ -461,19 +369,7 @@ export class NodeAgent {
       this.#node?.spec.podCIDR ||
       this.#o.podCIDR ||
       "";
-    if (cidr === "" || cidr === this.#podCidr) return;
-    await this.#o.cri.runtime.updateRuntimeConfig({
-      runtimeConfig: { networkConfig: { podCidr: cidr } },
-    });
-    this.#podCidr = cidr;
-  }
-
-  #recordReadyEvent(status: coreV1.NodeStatus): void {
-    const ready = status.conditions?.find((c) => c.type === "Ready")?.status === "True";
-    const reason = ready ? "NodeReady" : "NodeNotReady";
-    if (reason === this.#lastReadyEvent || (!ready && this.#lastReadyEvent === "")) return;
-    this.#lastReadyEvent = reason;
-    this.#event(...statusEvent(this.#o.name, reason));
+    if (cidr !== "") await this.#runtime.setPodCidr(cidr);
   }
 
   /** Records a Normal event for the node. */

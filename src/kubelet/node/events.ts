@@ -10,22 +10,25 @@ const transitions = {
   MemoryPressure: ["NodeHasInsufficientMemory", "NodeHasSufficientMemory"],
   DiskPressure: ["NodeHasDiskPressure", "NodeHasNoDiskPressure"],
   PIDPressure: ["NodeHasInsufficientPID", "NodeHasSufficientPID"],
+  Ready: ["NodeReady", "NodeNotReady"],
 } as const;
 
-export const statusEvent = (name: string, reason: string): NodeEvent => [
+const statusEvent = (name: string, reason: string): NodeEvent => [
   "Normal",
   reason,
   `Node ${name} status is now: ${reason}`,
 ];
 
 /**
- * The events for the changes between two versions of a Node, apart from its readiness.
+ * The events for the changes between two versions of a Node.
  * @param before undefined for the first status that the kubelet reports
  */
 export function nodeEvents(before: coreV1.Node | undefined, node: coreV1.Node): NodeEvent[] {
   const reasons: string[] = Object.entries(transitions).flatMap(([type, [whenTrue, whenFalse]]) => {
     const status = condition(node, type)?.status;
     if (status === (before && condition(before, type)?.status)) return [];
+    // A node that starts is not ready yet.
+    if (!before && type === "Ready" && status !== "True") return [];
     return [status === "True" ? whenTrue : whenFalse];
   });
   const isCordoned = node.spec?.unschedulable === true;

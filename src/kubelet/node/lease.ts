@@ -5,11 +5,15 @@ import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
 import { leases } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { FailureLog } from "../../platform/failure-log.ts";
+import { Backoff, type BackoffOptions } from "../../platform/time/backoff.ts";
 import { type Clock, wait } from "../../platform/time/clock.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 
 const LEASE_NAMESPACE = "kube-node-lease";
 const RENEWALS_PER_LEASE = 4;
-const LEASE_RETRY_DELAY = 200;
+const retryBackoff: BackoffOptions = { initial: 200, max: 7000 };
+/** Milliseconds to wait for an answer. The client's own timeout is longer than the Lease. */
+const ATTEMPT_TIMEOUT = 10_000;
 /** Milliseconds after which an unanswered renewal shows that packets to the API server are lost. */
 const LEASE_TIMEOUT = 8000;
 
@@ -33,11 +37,6 @@ export class NodeLease {
     this.#o = options;
   }
 
-  /** Milliseconds between renewals. */
-  get period(): number {
-    return (this.#o.seconds * 1000) / RENEWALS_PER_LEASE;
-  }
-
   /** Why the Lease is not renewed. A refused connection shows in the watches instead. */
   get problem(): string | undefined {
     const now = this.#o.clock.elapsed();
@@ -46,25 +45,50 @@ export class NodeLease {
     return why && `cannot renew the node's Lease: ${why}`;
   }
 
-  async renew(): Promise<void> {
-    this.#renewingSince = this.#o.clock.elapsed();
-    this.#refusal = undefined;
-    await this.#write();
-    this.#renewingSince = undefined;
+  /** Renews the Lease until the signal aborts, and retries a failure before the next period. */
+  async run(): Promise<void> {
+    const { clock, signal, seconds } = this.#o;
+    const period = (seconds * 1000) / RENEWALS_PER_LEASE;
+    const backoff = new Backoff(retryBackoff);
+    while (!signal.aborted) {
+      this.#renewingSince ??= clock.elapsed();
+      const isRenewed = await waitAtMost(this.#renew(), ATTEMPT_TIMEOUT, clock);
+      if (isRenewed) backoff.reset();
+      // Jitter spreads out nodes that started together.
+      const delay = isRenewed
+        ? period * (1 + 0.04 * Math.random())
+        : Math.min(backoff.next(), period);
+      await wait(clock, delay, signal);
+    }
+  }
+
+  async #renew(): Promise<boolean> {
+    const { failures, signal } = this.#o;
+    try {
+      await this.#write();
+      this.#refusal = undefined;
+      failures.succeeded();
+      return true;
+    } catch (error) {
+      // The Lease's namespace may not exist yet.
+      const isExpected = signal.aborted || isNotFound(error) || isConflict(error);
+      const isRefusal = !isExpected && error instanceof StatusError && error.code < 500;
+      this.#refusal = isRefusal ? error.message : undefined;
+      if (!isExpected) failures.failed("Failed to ensure lease exists, will retry", error);
+      return false;
+    } finally {
+      this.#renewingSince = undefined;
+    }
   }
 
   async #write(): Promise<void> {
-    const { transport, name } = this.#o;
-    const leaseDurationSeconds = this.#o.seconds;
-    const target = { ...leases, namespace: LEASE_NAMESPACE, name };
-    const renewTime = microTimestamp(this.#o.clock.now());
+    const { transport, name, seconds, clock } = this.#o;
+    const renewTime = microTimestamp(clock.now());
+    const spec = { holderIdentity: name, leaseDurationSeconds: seconds, renewTime };
     try {
-      await transport.patch(target, "merge", {
-        spec: { holderIdentity: name, leaseDurationSeconds, renewTime },
-      });
-      this.#o.failures.succeeded();
+      await transport.patch({ ...leases, namespace: LEASE_NAMESPACE, name }, "merge", { spec });
     } catch (error) {
-      if (!isNotFound(error)) return this.#failed(error);
+      if (!isNotFound(error)) throw error;
       const uid = this.#o.nodeUid();
       const lease: coordinationV1.Lease = {
         apiVersion: "coordination.k8s.io/v1",
@@ -74,22 +98,9 @@ export class NodeLease {
           namespace: LEASE_NAMESPACE,
           ...(uid ? { ownerReferences: [{ apiVersion: "v1", kind: "Node", name, uid }] } : {}),
         },
-        spec: { holderIdentity: name, leaseDurationSeconds, renewTime },
+        spec,
       };
-      try {
-        await transport.create({ ...leases, namespace: LEASE_NAMESPACE }, lease);
-      } catch (createError) {
-        if (!isNotFound(createError)) return this.#failed(createError);
-        // The Lease namespace may not exist yet.
-        await wait(this.#o.clock, LEASE_RETRY_DELAY, this.#o.signal);
-        if (!this.#o.signal.aborted) await this.renew();
-      }
+      await transport.create({ ...leases, namespace: LEASE_NAMESPACE }, lease);
     }
-  }
-
-  #failed(error: unknown): void {
-    if (this.#o.signal.aborted || isConflict(error)) return;
-    if (error instanceof StatusError && error.code < 500) this.#refusal = error.message;
-    this.#o.failures.failed("Failed to ensure lease exists, will retry", error);
   }
 }

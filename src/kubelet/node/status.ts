@@ -1,11 +1,11 @@
 // The Node object: labels, capacity, conditions (upstream's pkg/kubelet/nodestatus). Pure: agent.ts
 // collects the inputs.
 
-import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { fromValue } from "../../api/quantity.ts";
 import { isNativeResource } from "../../api/rules/resources.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { isHugePages } from "../../api/validation/resource-names.ts";
 import type { Machine } from "./machine.ts";
 
 export interface NodeInput {
@@ -27,7 +27,7 @@ export interface NodeInput {
   storage: number;
   runtimeVersion: string;
   runtimeHandlers: coreV1.NodeRuntimeHandler[];
-  features?: coreV1.NodeFeatures;
+  features?: coreV1.NodeFeatures | undefined;
   declaredFeatures?: readonly string[] | undefined;
   images: coreV1.ContainerImage[];
   volumesInUse: readonly string[];
@@ -38,7 +38,8 @@ export interface NodeInput {
   now: number;
 }
 
-const Ki = (bytes: number) => `${Math.floor(bytes / 1024)}Ki`;
+/** In the form in which the API server stores it, so that the two compare equal. */
+const Ki = (bytes: number): string => fromValue(Math.floor(bytes / 1024) * 1024, "BinarySI");
 
 export function capacity(
   input: Pick<NodeInput, "machine" | "storage" | "maxPods">,
@@ -74,6 +75,12 @@ function pressure(
   };
 }
 
+const aggregate = (reasons: readonly string[]): string =>
+  reasons.length > 1 ? `[${reasons.join(", ")}]` : reasons.join();
+
+export const isKubeletCondition = ({ type }: coreV1.NodeCondition): boolean =>
+  ["MemoryPressure", "DiskPressure", "PIDPressure", "Ready"].includes(type);
+
 export function conditions(
   input: NodeInput,
   before: readonly coreV1.NodeCondition[],
@@ -102,7 +109,7 @@ export function conditions(
       type: "Ready",
       status: ready ? "True" : "False",
       reason: ready ? "KubeletReady" : "KubeletNotReady",
-      message: ready ? "kubelet is posting ready status" : input.notReadyReasons.join(", "),
+      message: ready ? "kubelet is posting ready status" : aggregate(input.notReadyReasons),
     },
   ];
   const now = timestamp(input.now);
@@ -115,52 +122,53 @@ export function conditions(
         old?.status === d.status && old.lastTransitionTime ? old.lastTransitionTime : now,
     };
   });
-  return [...own, ...before.filter((c) => !own.some((o) => o.type === c.type))];
+  return [...own, ...before.filter((c) => !isKubeletCondition(c))];
 }
 
+const only = (
+  resources: Record<string, string> | undefined,
+  isKept: (name: string) => boolean,
+): Record<string, string> =>
+  Object.fromEntries(Object.entries(resources ?? {}).filter(([name]) => isKept(name)));
+
+const unlessEmpty = <T>(list: readonly T[] = []): T[] | undefined =>
+  list.length > 0 ? [...list] : undefined;
+
 export function nodeStatus(input: NodeInput, before: coreV1.NodeStatus = {}): coreV1.NodeStatus {
-  // Users advertise an extended resource by adding it to the capacity.
-  const extended = Object.fromEntries(
-    Object.entries(before.capacity ?? {}).filter(([name]) => !isNativeResource(name)),
-  );
-  const removed = Object.fromEntries(
-    Object.keys(before.allocatable ?? {}).flatMap((name) =>
-      isNativeResource(name) ? [] : [[name, "0"]],
-    ),
-  );
+  const own = capacity(input);
+  // Others advertise a resource by adding it to the capacity.
+  const foreign = only(before.capacity, (name) => !(name in own) && !isHugePages(name));
+  // An extended resource goes with its capacity.
+  const kept = only(before.allocatable, (name) => isNativeResource(name) && !isHugePages(name));
   return {
     ...before,
-    capacity: { ...extended, ...capacity(input), ...input.devices },
-    allocatable: { ...removed, ...extended, ...input.allocatable },
+    capacity: { ...foreign, ...own, ...input.devices },
+    allocatable: { ...kept, ...foreign, ...input.allocatable },
     conditions: conditions(input, before.conditions ?? []),
     addresses: input.addresses,
     daemonEndpoints: { kubeletEndpoint: { Port: input.port } },
     nodeInfo: { ...input.machine.info, containerRuntimeVersion: input.runtimeVersion },
-    images: input.images,
-    ...(input.volumesInUse.length > 0 || before.volumesInUse?.length
-      ? { volumesInUse: [...input.volumesInUse] }
-      : {}),
-    ...(input.runtimeHandlers.length > 0 ? { runtimeHandlers: input.runtimeHandlers } : {}),
-    ...(input.features ? { features: input.features } : {}),
-    ...(input.declaredFeatures?.length || before.declaredFeatures?.length
-      ? { declaredFeatures: [...(input.declaredFeatures ?? [])] }
-      : {}),
+    images: unlessEmpty(input.images),
+    volumesInUse: unlessEmpty(input.volumesInUse),
+    runtimeHandlers: unlessEmpty(input.runtimeHandlers),
+    features: input.features,
+    declaredFeatures: unlessEmpty(input.declaredFeatures),
   };
 }
 
-export function nodeLabels(
-  input: Pick<NodeInput, "name" | "machine" | "labels">,
-): Record<string, string> {
-  const { operatingSystem, architecture } = input.machine.info;
-  return {
-    "beta.kubernetes.io/arch": architecture,
-    "beta.kubernetes.io/os": operatingSystem,
-    "kubernetes.io/arch": architecture,
-    "kubernetes.io/hostname": input.name,
-    "kubernetes.io/os": operatingSystem,
-    ...input.labels,
-  };
-}
+/** The labels that the kubelet restores whenever they change. */
+export const platformLabels = ({ info }: Machine): Record<string, string> => ({
+  "kubernetes.io/arch": info.architecture,
+  "kubernetes.io/os": info.operatingSystem,
+});
+
+const nodeLabels = ({ name, machine, labels }: NodeInput): Record<string, string> => ({
+  "beta.kubernetes.io/arch": machine.info.architecture,
+  "beta.kubernetes.io/os": machine.info.operatingSystem,
+  "kubernetes.io/hostname": name,
+  ...labels,
+  ...platformLabels(machine),
+});
 
 export function nodeObject(input: NodeInput): coreV1.Node {
   return {
@@ -184,15 +192,4 @@ export function nodeObject(input: NodeInput): coreV1.Node {
     },
     status: nodeStatus(input),
   };
-}
-
-/** Whether two statuses differ in more than their heartbeats and the order of their conditions. */
-export function statusChanged(a: coreV1.NodeStatus, b: coreV1.NodeStatus): boolean {
-  const strip = (s: coreV1.NodeStatus) => ({
-    ...s,
-    conditions: Object.fromEntries(
-      (s.conditions ?? []).map(({ lastHeartbeatTime: _, ...c }) => [c.type, c]),
-    ),
-  });
-  return !deepEqual(strip(a), strip(b));
 }

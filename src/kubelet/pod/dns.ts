@@ -21,8 +21,10 @@ export interface DnsRelay {
 export interface DnsSettings {
   clusterDns: readonly string[];
   clusterDomain: string;
-  /** The node's resolver configuration. */
-  host: DnsConfig;
+  /** The node's resolver configuration. Undefined if the setting `resolvConf` is empty. */
+  host: DnsConfig | undefined;
+  /** The node's addresses. */
+  hostIPs?: readonly string[];
   relay?: DnsRelay | undefined;
 }
 
@@ -78,7 +80,7 @@ export function inheritedDns(read: (path: string) => string | undefined): DnsCon
 
 const unique = (items: string[]) => [...new Set(items)];
 
-function hostServers(pod: coreV1.Pod, { host, relay }: DnsSettings): string[] {
+function hostServers(pod: coreV1.Pod, host: DnsConfig, relay: DnsRelay | undefined): string[] {
   const needsRelay =
     relay && hasOnlyLoopbackServers(host) && (relay.hasOwnLoopback || !pod.spec.hostNetwork);
   if (needsRelay) return [relay.address];
@@ -86,27 +88,30 @@ function hostServers(pod: coreV1.Pod, { host, relay }: DnsSettings): string[] {
   return host.servers.filter((server) => pod.spec.hostNetwork || !server.includes("%"));
 }
 
+function defaultDns(pod: coreV1.Pod, { host, relay, hostIPs = [] }: DnsSettings): DnsConfig {
+  if (host) return { ...host, servers: hostServers(pod, host, relay) };
+  // With no settings at all, the runtime would copy the node's file.
+  const servers = hostIPs.map((ip) => (ip.includes(":") ? "::1" : "127.0.0.1"));
+  return { servers: servers.length > 0 ? servers : ["127.0.0.1"], searches: ["."], options: [] };
+}
+
+export function wantsClusterDns({ spec }: coreV1.Pod): boolean {
+  const policy = spec.dnsPolicy ?? "ClusterFirst";
+  return policy === "ClusterFirstWithHostNet" || (policy === "ClusterFirst" && !spec.hostNetwork);
+}
+
 export function podDns(pod: coreV1.Pod, settings: DnsSettings): DnsConfig {
-  const policy = pod.spec.dnsPolicy ?? "ClusterFirst";
-  const cluster =
-    settings.clusterDns.length > 0 &&
-    (policy === "ClusterFirstWithHostNet" || (policy === "ClusterFirst" && !pod.spec.hostNetwork));
   let config: DnsConfig;
-  if (policy === "None") config = { servers: [], searches: [], options: [] };
-  else if (cluster) {
+  if (pod.spec.dnsPolicy === "None") config = { servers: [], searches: [], options: [] };
+  else if (wantsClusterDns(pod) && settings.clusterDns.length > 0) {
     const domain = settings.clusterDomain;
     const own = domain ? [`${pod.metadata.namespace}.svc.${domain}`, `svc.${domain}`, domain] : [];
     config = {
       servers: [...settings.clusterDns],
-      searches: unique([...own, ...settings.host.searches]),
+      searches: unique([...own, ...(settings.host?.searches ?? [])]),
       options: ["ndots:5"],
     };
-  } else
-    config = {
-      servers: hostServers(pod, settings),
-      searches: [...settings.host.searches],
-      options: [...settings.host.options],
-    };
+  } else config = defaultDns(pod, settings);
 
   const extra = pod.spec.dnsConfig;
   if (!extra) return config;
@@ -142,4 +147,21 @@ export function withinDnsLimits(config: DnsConfig): { config: DnsConfig; warning
       `Search Line limits were exceeded, some search paths have been omitted, the applied search line is: ${searches.join(" ")}`,
     );
   return { config: { ...config, servers, searches }, warnings };
+}
+
+/** The message of upstream's Event for a node's file whose search domains pods cannot all get. */
+export function searchLimitProblem(
+  path: string,
+  { searches }: DnsConfig,
+  clusterDomain: string,
+): string | undefined {
+  const file = `Resolv.conf file '${path}' contains`;
+  const limit = MAX_SEARCHES - (clusterDomain ? 3 : 0);
+  if (searches.length > limit)
+    return `${file} search line consisting of more than ${limit} domains!`;
+  if (searches.some((search) => search.length > MAX_SEARCH_LENGTH))
+    return `${file} a search path which length is more than allowed ${MAX_SEARCH_LENGTH} chars!`;
+  if (searches.join(" ").length > MAX_SEARCH_LINE)
+    return `${file} search line which length is more than allowed ${MAX_SEARCH_LINE} chars!`;
+  return undefined;
 }

@@ -2,19 +2,25 @@
 import { readFileSync } from "node:fs";
 import { readText } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
-import { type DnsConfig, hasOnlyLoopbackServers, inheritedDns, parseResolvConf } from "./dns.ts";
+import {
+  type DnsConfig,
+  hasOnlyLoopbackServers,
+  inheritedDns,
+  parseResolvConf,
+  searchLimitProblem,
+} from "./dns.ts";
 
 /** @param resolvConf the file to read; undefined for the machine's default */
 export function hostDns(
   resolvConf: string | undefined,
   hasRelay: boolean,
   log: Logger,
-): () => DnsConfig {
+): () => DnsConfig | undefined {
   let warned = false;
   return () => {
     try {
-      // As upstream, an empty path means that pods inherit no DNS configuration.
-      if (resolvConf === "") return { servers: [], searches: [], options: [] };
+      // The empty value of a configuration file arrives as /dev/null.
+      if (resolvConf === "" || resolvConf === "/dev/null") return undefined;
       if (resolvConf !== undefined) return parseResolvConf(readFileSync(resolvConf, "utf8"));
       const dns = inheritedDns(readText);
       if (hasOnlyLoopbackServers(dns) && !hasRelay && !warned)
@@ -33,4 +39,17 @@ export function hostDns(
       return { servers: [], searches: [], options: [] };
     }
   };
+}
+
+/** What is wrong with the file that the setting `resolvConf` names, if anything. */
+export function resolvConfProblem(
+  path: string | undefined,
+  clusterDomain: string,
+): string | undefined {
+  if (!path) return undefined;
+  try {
+    return searchLimitProblem(path, parseResolvConf(readFileSync(path, "utf8")), clusterDomain);
+  } catch (error) {
+    return (error as Error).message;
+  }
 }

@@ -20,11 +20,11 @@ import type { Volume } from "../volumes/manager.ts";
 import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
 import { type PodContext, recorder } from "./context.ts";
-import { podDns, withinDnsLimits } from "./dns.ts";
 import type { GracePeriod } from "./grace.ts";
 import { hostsFile } from "./hosts-file.ts";
 import { killContainer } from "./killer.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
+import { sandboxDns } from "./sandbox-dns.ts";
 import { serviceEnv } from "./service-env.ts";
 import { unenforcedSettingEvents } from "./unenforced.ts";
 
@@ -58,9 +58,7 @@ export function makeSandboxConfig(
   attempt: number,
 ): SandboxConfig {
   try {
-    const { config, warnings } = withinDnsLimits(podDns(pod, ctx.dns()));
-    for (const warning of warnings) recorder(ctx, pod)("Warning", "DNSConfigForming", warning);
-    return sandboxConfig(pod, attempt, config, ctx.node);
+    return sandboxConfig(pod, attempt, sandboxDns(ctx, pod), ctx.node);
   } catch (error) {
     recorder(ctx, pod)(
       "Warning",

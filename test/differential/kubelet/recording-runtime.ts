@@ -68,6 +68,7 @@ export class RecordingRuntime {
    * removes them.
    */
   keepsSandboxes = false;
+  version = "1.0.0";
   /** The number of changes, by pod UID. */
   readonly #changes = new Map<string, number>();
   #listed = Promise.withResolvers<void>();
@@ -83,6 +84,10 @@ export class RecordingRuntime {
   /** Resolves when the kubelet next polls for all containers. */
   listed(): Promise<void> {
     return this.#listed.promise;
+  }
+
+  get sandboxCount(): number {
+    return this.#sandboxes.size;
   }
 
   changesOf(podUid: string): number {
@@ -204,7 +209,7 @@ export class RecordingRuntime {
       version: () => ({
         version: "0.1.0",
         runtimeName: "recording",
-        runtimeVersion: "1.0.0",
+        runtimeVersion: this.version,
         runtimeApiVersion: "v1",
       }),
       status: () => ({

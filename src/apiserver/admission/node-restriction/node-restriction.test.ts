@@ -6,9 +6,9 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { withDefaults } from "../../../api/options/settings.ts";
 import { DEFAULT_VERSION } from "../../../api/version.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
+import { MirrorPods } from "../../../kubelet/config/mirror-pods.ts";
 import { ObjectCache } from "../../../kubelet/config/objects.ts";
 import { staticPod } from "../../../kubelet/config/static-pod.ts";
-import { MirrorPods } from "../../../kubelet/config/static-pods.ts";
 import { TokenManager } from "../../../kubelet/config/tokens.ts";
 import type { Cri } from "../../../kubelet/cri/client.ts";
 import { NodeAgent } from "../../../kubelet/node/agent.ts";
@@ -26,7 +26,7 @@ const of = (resource: string, group = "") => ({ group, version: "v1", resource }
 const team = { namespace: "team" };
 const log = logger("node-restriction-test");
 const cri = {
-  runtime: { status: async () => ({ runtimeHandlers: [] }) },
+  runtime: { status: async () => ({ runtimeHandlers: [] }), version: async () => ({}) },
   image: { listImages: async () => ({ images: [] }) },
 } as unknown as Cri;
 
@@ -88,7 +88,6 @@ beforeAll(async () => {
     maxPods: 110,
     rootDir: tmpdir(),
     port: () => 10_250,
-    runtimeVersion: "test://1",
     allocatable: {},
     pressureConditions: () => [],
     devices: () => ({ capacity: {}, allocatable: {} }),
