@@ -66,12 +66,18 @@ export class NodeShutdown {
 
   /** Seconds since the epoch; 0 if unset. */
   get times(): { start: number; end: number } {
-    const seconds = (time: string | undefined) => (time ? Math.floor(Date.parse(time) / 1000) : 0);
+    // Upstream writes the year 1 for a time that is not set.
+    const seconds = (time = ""): number => Math.max(0, Math.floor(Date.parse(time) / 1000) || 0);
     return { start: seconds(this.#times?.startTime), end: seconds(this.#times?.endTime) };
   }
 
   start(): void {
-    this.#times = readJson<Times>(this.#file);
+    try {
+      this.#times = readJson<Times>(this.#file);
+    } catch (error) {
+      // It was written just before the power went off, and only the metrics need it.
+      this.#o.log.warn("Failed to load graceful shutdown state", { err: error });
+    }
     void this.#watchLogind();
   }
 
