@@ -96,7 +96,7 @@ test("a container's status lists the devices of its plugins and of its requests,
   };
   const sources: Omit<HealthSources, "gates"> = {
     devices: {
-      allocatedTo: () => [{ resource: "example.com/fpga", id: "f1", node: undefined }],
+      allocatedTo: () => [{ resource: "example.com/fpga", id: "f1", nodes: [] }],
       isHealthy: () => false,
     },
     claims: {

@@ -7,6 +7,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { longRunningContainers } from "../api/rules/pods.ts";
 import type { Logger } from "../platform/log.ts";
 import { PodResourcesLister } from "../rpc/gen/kubelet/podresources_pb.ts";
+import { PodResourcesLister as OlderLister } from "../rpc/gen/kubelet/podresources_v1alpha1_pb.ts";
 import { Code, RpcError } from "../rpc/model/types.ts";
 import type { RpcListener } from "../rpc/server.ts";
 import type { ClaimManager } from "./claims/manager.ts";
@@ -28,11 +29,11 @@ const topologyOf = (nodes: readonly number[]) => ({
   nodes: nodes.map((id) => ({ ID: BigInt(id) })),
 });
 
-const device = ({ resource, id, node }: DeviceInstance) => ({
-  resourceName: resource,
-  deviceIds: [id],
-  topology: node === undefined ? undefined : topologyOf([node]),
-});
+/** As upstream, a device has an entry for each of its NUMA nodes. */
+function device({ resource, id, nodes }: DeviceInstance) {
+  const topologies = nodes.length > 0 ? nodes.map((node) => topologyOf([node])) : [undefined];
+  return topologies.map((topology) => ({ resourceName: resource, deviceIds: [id], topology }));
+}
 
 /** Per-NUMA amounts include devices as well as memory. */
 const isMemory = (resource: string) => resource === "memory" || resource.startsWith("hugepages-");
@@ -49,7 +50,7 @@ function containerResources(o: PodResourcesOptions, pod: coreV1.Pod, container: 
     : [];
   return {
     name: container.name,
-    devices: o.devices.allocatedTo(uid, container.name).map(device),
+    devices: o.devices.allocatedTo(uid, container.name).flatMap(device),
     cpuIds: cpus.map(BigInt),
     memory: Object.keys(reservedAmounts)
       .filter(isMemory)
@@ -87,7 +88,7 @@ function listPodResources(o: PodResourcesOptions, pods: readonly coreV1.Pod[]) {
 function allocatable({ devices, topology }: PodResourcesOptions) {
   const { cpus = [], reserved = [], amounts = {} } = topology?.assignable ?? {};
   return {
-    devices: devices.healthyDevices().map(device),
+    devices: devices.healthyDevices().flatMap(device),
     // The static policy always reserves CPUs. Without that policy, no CPU is exclusively
     // allocatable.
     cpuIds:
@@ -123,10 +124,13 @@ export async function servePodResources(o: PodResourcesOptions): Promise<RpcList
       return { podResources: listPodResources(o, [pod])[0] };
     },
   });
+  const older = service(OlderLister, {
+    list: () => ({ podResources: listPodResources(o, o.activePods()) }),
+  });
   const directory = join(o.rootDir, "pod-resources");
   try {
     await mkdir(directory, { recursive: true, mode: 0o750 });
-    return await createRpcServer({ services: [lister] }).listen({
+    return await createRpcServer({ services: [lister, older] }).listen({
       unix: join(directory, "kubelet.sock"),
     });
   } catch (error) {

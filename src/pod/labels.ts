@@ -22,7 +22,7 @@ const RESOURCES_ANNOTATION = "kubun.dev/resources";
 /** The pod-level limits when the container was created, which apply if it has none of its own. */
 const POD_LIMITS_ANNOTATION = "kubun.dev/pod-limits";
 /** The devices that a container was given. */
-const DEVICES_ANNOTATION = "kubun.dev/devices";
+export const DEVICES_ANNOTATION = "kubun.dev/devices";
 const PORTS_ANNOTATION = "io.kubernetes.container.ports";
 /** The JSON fields of a port in PORTS_ANNOTATION, in upstream's order. */
 const portFields = ["name", "hostPort", "containerPort", "protocol", "hostIP"];

@@ -173,7 +173,8 @@ export class ClaimManager {
     for (const [driver, driverClaims] of byDriver(toPrepare, "NodePrepareResources")) {
       const { claims } = await this.#o.drivers
         .get(driver)
-        .nodePrepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
+        .nodePrepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT })
+        .catch(callFailed("NodePrepareResources"));
       const results = checkResults("NodePrepareResources", driverClaims, claims);
       for (const [i, { devices }] of results.entries())
         driverClaims[i]!.DriverState[driver] = {
@@ -219,7 +220,8 @@ export class ClaimManager {
     for (const [driver, driverClaims] of byDriver(toUnprepare, "NodeUnprepareResources")) {
       const { claims } = await this.#o.drivers
         .get(driver)
-        .nodeUnprepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
+        .nodeUnprepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT })
+        .catch(callFailed("NodeUnprepareResources"));
       checkResults("NodeUnprepareResources", driverClaims, claims);
     }
     for (const claim of used) delete claim.PodUIDs[pod];
@@ -230,6 +232,12 @@ export class ClaimManager {
     this.#save();
   }
 }
+
+const callFailed =
+  (call: Operation) =>
+  (cause: unknown): never => {
+    throw new Error(`${call}: ${formatRpcError(cause)}`, { cause });
+  };
 
 /** Validates a driver's result for each claim. Throws if one failed or is missing. */
 function checkResults<R extends { error: string }>(

@@ -86,7 +86,13 @@ beforeAll(async () => {
     createClient(Registration, channel).register({ version, endpoint: "lamp.sock", resourceName });
   await expect(register(RESOURCE, "v1alpha")).rejects.toThrow("Supported version is v1beta1");
   await expect(register("cpu")).rejects.toThrow('the ResourceName "cpu" is invalid');
+  await expect(register("example.com/a b")).rejects.toThrow("is invalid");
   await change(() => register(RESOURCE));
+  // The kubelet's own socket answers, but is no plugin.
+  const other = { version: "v1beta1", endpoint: "kubelet.sock", resourceName: RESOURCE };
+  await expect(createClient(Registration, channel).register(other)).rejects.toThrow(
+    "failed to get device plugin options",
+  );
   await channel.close();
 });
 afterAll(async () => {
@@ -123,7 +129,7 @@ test("a device belongs to one container until its pod has ended, and the same is
   await expect(devices.allocate(...podRequesting("c", 1))).rejects.toThrow(
     `requested number of devices unavailable for ${RESOURCE}. Requested: 1, Available: 0`,
   );
-  expect(devices.allocatedTo("b", "c")).toEqual([{ resource: RESOURCE, id: "lamp1", node: 1 }]);
+  expect(devices.allocatedTo("b", "c")).toEqual([{ resource: RESOURCE, id: "lamp1", nodes: [1] }]);
   expect(devices.healthyDevices().map(({ id }) => id)).toEqual(["lamp0", "lamp1"]);
   active.delete("a");
   expect((await devices.allocate(...podRequesting("c", 1)))?.ids).toEqual({

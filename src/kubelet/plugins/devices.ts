@@ -1,13 +1,10 @@
-// The device manager, which allocates the devices of device plugins (upstream's
-// pkg/kubelet/cm/devicemanager).
-import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toValue } from "../../api/quantity.ts";
 import { isBackedByResourceClaim } from "../../api/rules/extended-resources.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
-import { isNativeResource } from "../../api/rules/resources.ts";
+import { isExtendedResource } from "../../api/validation/resource-names.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import type { DeviceIds } from "../../pod/labels.ts";
@@ -16,16 +13,17 @@ import type { Channel } from "../../rpc/client.ts";
 import {
   ContainerAllocateResponseSchema,
   DevicePlugin,
-  Registration,
 } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
 import { fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
-import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
+import type { Client } from "../../rpc/model/types.ts";
 import type { RpcListener } from "../../rpc/server.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { type Allocation, readCheckpoint, writeCheckpoint } from "./device-checkpoint.ts";
 import { candidateDevices } from "./device-choice.ts";
+import { serveRegistration } from "./device-registration.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
+import { readUpstreamCheckpoint, writeUpstreamCheckpoint } from "./upstream-device-checkpoint.ts";
 
 /** A plugin's Allocate response for one container. */
 export type AllocateResponse = MessageInitShape<typeof ContainerAllocateResponseSchema>;
@@ -38,8 +36,8 @@ export interface DeviceRunOptions {
 export interface DeviceInstance {
   resource: string;
   id: string;
-  /** The NUMA node, if the plugin reports one. */
-  node: number | undefined;
+  /** The NUMA nodes that the plugin reports. */
+  nodes: readonly number[];
 }
 
 export interface DeviceManagerOptions {
@@ -60,7 +58,7 @@ interface Plugin {
   /** Whether each device is healthy, by device ID. */
   devices: Map<string, boolean>;
   /** NUMA nodes by device ID, where reported. */
-  nodes: Map<string, number>;
+  nodes: Map<string, number[]>;
   getPreferredAllocationAvailable: boolean;
   preStartRequired: boolean;
 }
@@ -74,11 +72,21 @@ interface Request {
 
 const VERSION = "v1beta1";
 const TIMEOUT = 60_000;
+/** Milliseconds for which a plugin that registers may not serve yet. */
+const DIAL_TIMEOUT = 10_000;
 /**
  * Milliseconds after which a plugin that is down counts as uninstalled (upstream's
  * endpointStopGracePeriod).
  */
 const GRACE_PERIOD = 300_000;
+
+const rpcFailed =
+  (method: string) =>
+  (cause: unknown): never => {
+    throw new Error(`device plugin ${method} rpc failed with err: ${formatRpcError(cause)}`, {
+      cause,
+    });
+  };
 
 export const devicesDir = (rootDir: string) => join(rootDir, "device-plugins");
 
@@ -105,17 +113,23 @@ export class DeviceManager implements PluginHandler {
   }
 
   /**
-   * Restores allocations from the checkpoint, and also from container annotations, because 0.2.0
+   * Restores allocations from the checkpoints, and also from container annotations, because 0.2.0
    * and earlier wrote no checkpoint.
    */
   restore(pods: Iterable<RuntimePod>): void {
     const { resources, allocations } = readCheckpoint(this.#o.rootDir);
     this.#allocations = [...allocations];
+    const upstream = readUpstreamCheckpoint(this.#dir, this.#o.log);
+    for (const { pod, container, resource, ids, response } of upstream.allocations) {
+      const allocation = this.#allocationOf(pod, container, resource);
+      if (allocation.ids.length === 0) Object.assign(allocation, { ids, response });
+    }
     for (const { uid, containers } of pods)
       for (const { name, devices = {} } of containers)
         for (const [resource, ids] of Object.entries(devices))
           this.#allocationOf(uid, name, resource, ids);
-    for (const resource of new Set([...resources, ...this.#allocations.map((a) => a.resource)]))
+    const allocated = this.#allocations.map(({ resource }) => resource);
+    for (const resource of new Set([...resources, ...upstream.resources, ...allocated]))
       this.#awaitPlugin(resource);
   }
 
@@ -143,45 +157,27 @@ export class DeviceManager implements PluginHandler {
     const installed = [...this.#plugins]
       .filter(([, { devices }]) => devices.size > 0)
       .map(([name]) => name);
-    writeCheckpoint(this.#o.rootDir, {
+    const checkpoint = {
       resources: [...new Set([...installed, ...this.#stoppedPlugins.keys()])],
       allocations: this.#allocations,
+    };
+    writeCheckpoint(this.#o.rootDir, checkpoint);
+    writeUpstreamCheckpoint(this.#dir, checkpoint, {
+      healthyIds: (resource) => this.#healthyIds(resource),
+      nodesOf: (resource, id) => this.#instance(resource, id).nodes,
     });
   }
 
   /** Device plugins are disabled if the file system does not support sockets. */
   async start(): Promise<void> {
     try {
-      await this.#listen();
+      this.#listener = await serveRegistration(this.#dir, (info) => this.register(info));
     } catch (error) {
       this.#o.log.warn("Failed to start the device plugin registration server", {
         path: this.#dir,
         err: error,
       });
     }
-  }
-
-  async #listen(): Promise<void> {
-    await mkdir(this.#dir, { recursive: true, mode: 0o750 });
-    // Plugins register again when the kubelet's socket is recreated.
-    for (const entry of await readdir(this.#dir, { withFileTypes: true }))
-      if (entry.isSocket()) await rm(join(this.#dir, entry.name), { force: true });
-    const { createRpcServer, service } = await import("../../rpc/server.ts");
-    const registration = service(Registration, {
-      register: async ({ version, endpoint, resourceName }) => {
-        await this.register({
-          name: resourceName,
-          endpoint: join(this.#dir, endpoint),
-          versions: [version],
-        }).catch((error: unknown) => {
-          throw new RpcError(Code.Unknown, (error as Error).message, { cause: error });
-        });
-        return {};
-      },
-    });
-    this.#listener = await createRpcServer({ services: [registration] }).listen({
-      unix: join(this.#dir, "kubelet.sock"),
-    });
   }
 
   async stop(): Promise<void> {
@@ -196,11 +192,21 @@ export class DeviceManager implements PluginHandler {
       throw new Error(
         `requested API version ${JSON.stringify(versions.join())} is not supported by kubelet. Supported version is ${VERSION}`,
       );
-    if (isNativeResource(name))
+    if (!isExtendedResource(name))
       throw new Error(`the ResourceName ${JSON.stringify(name)} is invalid`);
     const { connect, createClient } = await import("../../rpc/client.ts");
     const channel = connect({ unix: endpoint }, { clock: this.#o.clock });
     const client = createClient(DevicePlugin, channel);
+    // Ask first, so that a plugin that does not answer cannot replace one that works.
+    const options = await client
+      .getDevicePluginOptions({}, { timeout: DIAL_TIMEOUT, waitForReady: true })
+      .catch(async (error: unknown) => {
+        await channel.close();
+        throw new Error(`failed to get device plugin options: ${formatRpcError(error)}`, {
+          cause: error,
+        });
+      });
+    if (this.#stopped) return await channel.close();
     const before = this.#plugins.get(name);
     const plugin: Plugin = {
       client,
@@ -208,8 +214,8 @@ export class DeviceManager implements PluginHandler {
       hasListed: false,
       devices: before?.devices ?? new Map(),
       nodes: new Map(),
-      getPreferredAllocationAvailable: false,
-      preStartRequired: false,
+      getPreferredAllocationAvailable: options.getPreferredAllocationAvailable,
+      preStartRequired: options.preStartRequired,
     };
     this.#plugins.set(name, plugin);
     await before?.channel.close();
@@ -222,15 +228,12 @@ export class DeviceManager implements PluginHandler {
 
   async #watch(name: string, plugin: Plugin): Promise<void> {
     try {
-      const options = await plugin.client.getDevicePluginOptions({}, { timeout: TIMEOUT });
-      plugin.getPreferredAllocationAvailable = options.getPreferredAllocationAvailable;
-      plugin.preStartRequired = options.preStartRequired;
       for await (const { devices } of plugin.client.listAndWatch({})) {
         const isNew = plugin.devices.size === 0;
         plugin.devices = new Map(devices.map((d) => [d.ID, d.health === "Healthy"]));
         plugin.nodes = new Map(
           devices.flatMap(({ ID, topology }) =>
-            topology?.nodes[0] ? [[ID, Number(topology.nodes[0].ID)]] : [],
+            topology?.nodes.length ? [[ID, topology.nodes.map((node) => Number(node.ID))]] : [],
           ),
         );
         plugin.hasListed = true;
@@ -280,18 +283,23 @@ export class DeviceManager implements PluginHandler {
     return Object.fromEntries(
       withTopology.map(([name, { devices, nodes }]) => {
         const counts: Record<number, number> = {};
-        for (const [id, node] of nodes) if (devices.get(id)) counts[node] = (counts[node] ?? 0) + 1;
+        // A device of several nodes counts once.
+        for (const [id, [node]] of nodes)
+          if (devices.get(id)) counts[node!] = (counts[node!] ?? 0) + 1;
         return [name, counts];
       }),
     );
   }
 
   healthyDevices(): DeviceInstance[] {
-    return [...this.#plugins].flatMap(([resource, { devices }]) =>
-      [...devices]
-        .filter(([, isHealthy]) => isHealthy)
-        .map(([id]) => this.#withNumaNode(resource, id)),
+    return [...this.#plugins.keys()].flatMap((resource) =>
+      this.#healthyIds(resource).map((id) => this.#instance(resource, id)),
     );
+  }
+
+  #healthyIds(resource: string): string[] {
+    const devices = [...(this.#plugins.get(resource)?.devices ?? [])];
+    return devices.flatMap(([id, isHealthy]) => (isHealthy ? id : []));
   }
 
   /** A device counts as healthy until its plugin reports otherwise. */
@@ -303,11 +311,11 @@ export class DeviceManager implements PluginHandler {
   allocatedTo(pod: string, container: string): DeviceInstance[] {
     return this.#allocations
       .filter((a) => a.pod === pod && a.container === container)
-      .flatMap(({ resource, ids }) => ids.map((id) => this.#withNumaNode(resource, id)));
+      .flatMap(({ resource, ids }) => ids.map((id) => this.#instance(resource, id)));
   }
 
-  #withNumaNode(resource: string, id: string): DeviceInstance {
-    return { resource, id, node: this.#plugins.get(resource)?.nodes.get(id) };
+  #instance(resource: string, id: string): DeviceInstance {
+    return { resource, id, nodes: this.#plugins.get(resource)?.nodes.get(id) ?? [] };
   }
 
   /**
@@ -406,7 +414,9 @@ export class DeviceManager implements PluginHandler {
         fromBinary(ContainerAllocateResponseSchema, Buffer.from(allocation.response!, "base64")),
       );
       if (plugin.preStartRequired)
-        await plugin.client.preStartContainer({ devicesIds: ids[resource] }, { timeout: TIMEOUT });
+        await plugin.client
+          .preStartContainer({ devicesIds: ids[resource] }, { timeout: TIMEOUT })
+          .catch(rpcFailed("PreStartContainer"));
     }
     return responses.length > 0 ? { responses, ids } : undefined;
   }
@@ -442,7 +452,7 @@ export class DeviceManager implements PluginHandler {
     nodes: readonly number[],
   ): Promise<string[]> {
     const { resource } = allocation;
-    const healthy = new Set([...plugin.devices.keys()].filter((id) => plugin.devices.get(id)));
+    const healthy = new Set(this.#healthyIds(resource));
     if (healthy.size === 0)
       throw new Error(`no healthy devices present; cannot allocate unhealthy devices ${resource}`);
     this.#releaseInactive();
@@ -454,7 +464,7 @@ export class DeviceManager implements PluginHandler {
       throw new Error(
         `requested number of devices unavailable for ${resource}. Requested: ${needed}, Available: ${free.length}`,
       );
-    const aligned = free.filter((id) => nodes.includes(plugin.nodes.get(id) ?? -1));
+    const aligned = free.filter((id) => plugin.nodes.get(id)?.some((node) => nodes.includes(node)));
     const [required, available] =
       aligned.length > needed ? [reusable, aligned] : [[...reusable, ...aligned], free];
     let preferred: string[] = [];
@@ -464,10 +474,9 @@ export class DeviceManager implements PluginHandler {
         mustIncludeDeviceIDs: required,
         allocationSize: count,
       };
-      const { containerResponses } = await plugin.client.getPreferredAllocation(
-        { containerRequests: [request] },
-        { timeout: TIMEOUT },
-      );
+      const { containerResponses } = await plugin.client
+        .getPreferredAllocation({ containerRequests: [request] }, { timeout: TIMEOUT })
+        .catch(rpcFailed("GetPreferredAllocation"));
       preferred = containerResponses[0]?.deviceIDs.filter((id) => available.includes(id)) ?? [];
     }
     return [...new Set([...required, ...preferred, ...available])].slice(0, count);

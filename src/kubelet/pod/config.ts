@@ -170,6 +170,10 @@ export interface RunContainerOptions {
   targetId?: string;
 }
 
+/** Two device plugins of one vendor can ask for the same driver files. */
+const firstForEachPath = <T extends { containerPath?: string }>(all: readonly T[]): T[] =>
+  Array.from(Map.groupBy(all, ({ containerPath }) => containerPath).values(), ([first]) => first!);
+
 /** Makes the mounts ID-mapped if the pod has a user namespace. */
 const withIdMappings = (users: UserNamespace | undefined, mounts: MountConfig[]): MountConfig[] =>
   users
@@ -210,28 +214,26 @@ export function containerConfig(
     envs: Array.from(env, ([key, value]) => ({ key, value: unescapedBytes(value) })),
     mounts: [
       ...withIdMappings(users, parts.mounts),
-      ...deviceResponses.flatMap((g) =>
-        (g.mounts ?? []).map((m) => ({
-          containerPath: m.containerPath,
-          hostPath: toPerNodePath(m.hostPath ?? ""),
-          readonly: m.readOnly,
-        })),
-      ),
+      ...firstForEachPath(deviceResponses.flatMap((g) => g.mounts ?? [])).map((m) => ({
+        containerPath: m.containerPath,
+        hostPath: toPerNodePath(m.hostPath ?? ""),
+        readonly: m.readOnly,
+      })),
     ],
     devices: [
       ...(parts.blockDevices ?? []),
-      ...deviceResponses.flatMap((g) =>
-        (g.devices ?? []).map(({ containerPath, hostPath, permissions }) => ({
+      ...firstForEachPath(deviceResponses.flatMap((g) => g.devices ?? [])).map(
+        ({ containerPath, hostPath, permissions }) => ({
           containerPath,
           hostPath: toPerNodePath(hostPath ?? ""),
           permissions,
-        })),
+        }),
       ),
     ],
     CDIDevices: [
-      ...deviceResponses.flatMap((g) => (g.cdiDevices ?? []).map(({ name }) => ({ name }))),
-      ...(parts.claimCdiDevices ?? []).map((name) => ({ name })),
-    ],
+      ...new Set(deviceResponses.flatMap((g) => g.cdiDevices ?? []).map(({ name }) => name)),
+      ...(parts.claimCdiDevices ?? []),
+    ].map((name) => ({ name })),
     labels: containerLabels(pod, container),
     annotations: {
       ...Object.assign({}, ...deviceResponses.map((g) => g.annotations)),
