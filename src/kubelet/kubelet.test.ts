@@ -398,7 +398,7 @@ describe("pods on one node", () => {
       ["/containerLogs/other/web/c", 404, /does not exist/],
       ["/runningpods", 200, /"name":"web"[^[]*\[\{"name":"c"/],
       ["/run/default/web/c?cmd=echo++a", 200, /^echo,a$/],
-      ["/run/default/web/other-uid/c?cmd=true", 404, /does not exist/],
+      ["/run/default/web/other-uid/c?cmd=true", 404, /pod not found/],
       ["/metrics", 200, /kubelet_running_pods/],
       ["/metrics/resource", 200, /node_cpu_usage_seconds_total/],
       ["/metrics/probes", 200, /^(?!.*kubelet_running_pods)/s],

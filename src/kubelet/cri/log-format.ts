@@ -12,9 +12,27 @@ export interface LogLine {
 
 const SPACE = 0x20;
 const NEWLINE = 0x0a;
+const OPENING_BRACE = 0x7b;
+
+/** Docker's json-file format, which cri-dockerd links to. */
+function parseDockerLine(line: Buffer): LogLine | undefined {
+  let record: Record<string, unknown>;
+  try {
+    record = JSON.parse(line.toString());
+  } catch {
+    // A torn or damaged record.
+    return undefined;
+  }
+  const { log, stream, time } = record;
+  if (typeof log !== "string" || typeof time !== "string") return undefined;
+  if (stream !== "stdout" && stream !== "stderr") return undefined;
+  const partial = !log.endsWith("\n");
+  return { time, stream, partial, content: Buffer.from(partial ? log : log.slice(0, -1)) };
+}
 
 /** Parses a line without its newline. Returns undefined if it is malformed. */
 export function parseLogLine(line: Buffer): LogLine | undefined {
+  if (line[0] === OPENING_BRACE) return parseDockerLine(line);
   const a = line.indexOf(SPACE);
   const b = a < 0 ? -1 : line.indexOf(SPACE, a + 1);
   if (b < 0) return undefined;

@@ -72,6 +72,11 @@ export class PodManager {
     return [...this.#workers.values()].map((w) => ({ ...w.pod, status: w.status }));
   }
 
+  /** Without the pods that are gone from the API server or the manifests, and still stop. */
+  get desiredPods(): coreV1.Pod[] {
+    return this.pods.filter(({ metadata }) => !this.#workers.get(metadata.uid!)?.isRemoved);
+  }
+
   /** Whether all pods of the node are known. */
   get isSynced(): boolean {
     return this.#synced;
@@ -109,14 +114,13 @@ export class PodManager {
     await this.#workers.get(pod.metadata.uid!)?.cleanupDone;
   }
 
-  /** Finds a pod by name, with its newest status. */
-  find(namespace: string, name: string, uid?: string): coreV1.Pod | undefined {
-    for (const w of this.#workers.values()) {
-      const m = w.pod.metadata;
-      if (m.namespace === namespace && m.name === name && (uid === undefined || uid === m.uid))
-        return { ...w.pod, status: w.status };
-    }
-    return undefined;
+  /** Finds a pod by name, with its newest status. A successor comes before a pod that still stops. */
+  find(namespace: string, name: string): coreV1.Pod | undefined {
+    const named = [...this.#workers.values()].filter(
+      ({ pod: { metadata } }) => metadata.namespace === namespace && metadata.name === name,
+    );
+    const worker = named.find(({ isRemoved }) => !isRemoved) ?? named.at(-1);
+    return worker && { ...worker.pod, status: worker.status };
   }
 
   /** Adds or updates a pod. */

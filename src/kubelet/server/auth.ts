@@ -5,19 +5,18 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { HttpError } from "./http.ts";
 import type { ServerSettings } from "./settings.ts";
 
-const subresources: [prefix: string, subresource: string][] = [
-  ["/stats", "stats"],
-  ["/metrics", "metrics"],
-  ["/logs", "log"],
-  ["/spec", "spec"],
-  ["/checkpoint", "checkpoint"],
-  ["/configz", "configz"],
-  ["/flagz", "configz"],
-  ["/statusz", "statusz"],
-  ["/healthz", "healthz"],
-  ["/pods", "pods"],
-  ["/runningpods", "pods"],
-];
+/** By the first segment of a path, the subresources of which any grants it. The default is proxy. */
+const subresourcesByRoute: ReadonlyMap<string, readonly string[]> = new Map([
+  ["stats", ["stats"]],
+  ["metrics", ["metrics"]],
+  ["logs", ["log"]],
+  ["configz", ["configz", "proxy"]],
+  ["flagz", ["configz", "proxy"]],
+  ["statusz", ["statusz", "proxy"]],
+  ["healthz", ["healthz", "proxy"]],
+  ["pods", ["pods", "proxy"]],
+  ["runningpods", ["pods", "proxy"]],
+]);
 const verbs: Record<string, string> = {
   GET: "get",
   HEAD: "get",
@@ -41,23 +40,21 @@ export class Authorizer {
   /**
    * Throws HttpError 401 or 403.
    * @param certificate the client's verified certificate in DER
+   * @param route the first segment of the path, decoded
    */
   async check(
     certificate: Uint8Array | undefined,
     authorization: string | undefined,
     method: string,
-    path: string,
+    route: string,
   ): Promise<void> {
     const user = await this.#auth.authenticate(certificate, authorization);
     if (!user) throw new HttpError(401, "Unauthorized");
     if (this.#allowsAll) return;
     // The empty verb matches only wildcard rules.
     const verb = Object.hasOwn(verbs, method) ? verbs[method]! : "";
-    const fineGrained = subresources.find(
-      ([prefix]) => path === prefix || path.startsWith(`${prefix}/`),
-    )?.[1];
-    // nodes/proxy also grants the fine-grained subresources.
-    for (const subresource of fineGrained ? [fineGrained, "proxy"] : ["proxy"]) {
+    const subresources = subresourcesByRoute.get(route) ?? ["proxy"];
+    for (const subresource of subresources) {
       const resourceAttributes = {
         verb,
         version: "v1",
@@ -69,7 +66,7 @@ export class Authorizer {
     }
     throw new HttpError(
       403,
-      `Forbidden (user=${user.name}, verb=${verb}, resource=nodes, subresource(s)=[${fineGrained ? `${fineGrained} proxy` : "proxy"}])\n`,
+      `Forbidden (user=${user.name}, verb=${verb}, resource=nodes, subresource(s)=[${subresources.join(" ")}])\n`,
     );
   }
 }

@@ -84,11 +84,12 @@ export class Reply {
     return this.#headersSent;
   }
 
-  writeHead(status: number, type: string, length?: number): void {
+  /** @param more further headers, as alternating names and values */
+  writeHead(status: number, type: string, length?: number, more: readonly string[] = []): void {
     this.#headersSent = true;
     const size = length === undefined ? [] : ["content-length", String(length)];
     this.#exchange.sendHeaders(
-      [":status", String(status), "content-type", type, ...size],
+      [":status", String(status), "content-type", type, ...size, ...more],
       this.#headOnly,
     );
   }

@@ -52,6 +52,6 @@ test("a service that is not in the journal is read from its file or directory, a
   await queryLogs(parse("query=kubun-first&query=kubun-second&query=..")!, reply, join(dir, "log"));
   expect(text).toBe("one\ntwo\n\nlog not found for ..\n");
   await expect(queryLogs(parse("query=/../outside")!, reply, join(dir, "log"))).rejects.toThrow(
-    "404",
+    "no such file or directory",
   );
 });

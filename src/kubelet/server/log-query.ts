@@ -113,7 +113,10 @@ async function* journalctl(args: readonly string[], signal: AbortSignal): AsyncG
   yield* stderr;
 }
 
-type LogReply = Parameters<typeof systemLogs>[1];
+/** A query has no ranges and no listings. */
+const wholeFile = { url: "/", headers: {} };
+
+type LogReply = Parameters<typeof systemLogs>[2];
 
 /**
  * Appends a service's log file to the response. Tries NAME, NAME.log and NAME/NAME.log, in that
@@ -133,7 +136,7 @@ async function serviceFile(service: string, reply: LogReply, directory: string):
     text() {},
   };
   for (const path of [[service], [`${service}.log`], [service, `${service}.log`]]) {
-    await systemLogs(path, bodyOnlyReply, directory).catch((error: unknown) => {
+    await systemLogs(path, wholeFile, bodyOnlyReply, directory).catch((error: unknown) => {
       if (!(error instanceof HttpError)) throw error;
     });
     if (isFile) return;
@@ -146,7 +149,13 @@ export async function queryLogs(
   reply: LogReply,
   directory = "/var/log",
 ): Promise<void> {
-  if (file !== undefined) return systemLogs(file.split("/"), reply, directory);
+  if (file !== undefined)
+    return systemLogs(file.split("/"), wholeFile, reply, directory).catch((error: unknown) => {
+      if (!(error instanceof HttpError)) throw error;
+      const errors = new ErrorList();
+      errors.invalid("query", [file], "no such file or directory");
+      throwIfAny(errors, 406);
+    });
   const units = Buffer.concat(
     await Array.fromAsync(journalctl(["--field=_SYSTEMD_UNIT"], reply.signal)),
   )

@@ -1,6 +1,6 @@
 // Reads, tails and follows container log files (upstream's pkg/kubelet/kuberuntime/logs).
 import type { FSWatcher } from "node:fs";
-import { type FileHandle, stat } from "node:fs/promises";
+import { type FileHandle, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
@@ -48,13 +48,14 @@ class Waker {
   readonly #watcher: FSWatcher;
   readonly #unsubscribe: () => void;
 
-  constructor(source: LogSource, signal: AbortSignal) {
+  /** @param path the log file itself, to which `source.path` may be a link */
+  constructor(source: LogSource, path: string, signal: AbortSignal) {
     this.#clock = source.clock ?? realClock;
     const fire = () => {
       this.#pending = true;
       this.#wake?.();
     };
-    this.#watcher = watchDirectory(dirname(source.path), () => {
+    this.#watcher = watchDirectory(dirname(path), () => {
       this.#lastEventAt = this.#clock.elapsed();
       fire();
     });
@@ -123,8 +124,9 @@ export async function* logRecords(
   signal: AbortSignal,
 ): AsyncGenerator<Iterable<LogLine> | undefined> {
   let file = await openLog(source.path);
-  const waker = follow ? new Waker(source, signal) : undefined;
+  let waker: Waker | undefined;
   try {
+    if (follow) waker = new Waker(source, await realpath(source.path), signal);
     const start = await findLogStart(file, source.path, tail, !source.running());
     yield start.unfinished;
     let { offset } = start;
@@ -170,6 +172,10 @@ async function rotated(file: FileHandle, path: string): Promise<boolean> {
   return current !== undefined && current.ino !== opened.ino;
 }
 
+/** Runtimes leave out trailing zeros, but clients cut the timestamp off by its width. */
+const withNanoseconds = (time: string): string =>
+  time.replace(/(?<=T\d\d:\d\d:\d\d)(?:\.(\d*))?/, (_, digits = "") => `.${digits.padEnd(9, "0")}`);
+
 /** Turns lines of the CRI's format into what the application wrote. */
 class Formatter {
   readonly #options: LogOptions;
@@ -185,7 +191,7 @@ class Formatter {
     for (const line of lines) {
       if (stream && line.stream !== stream) continue;
       if (since !== undefined && Date.parse(line.time) < since) continue;
-      if (timestamps && this.#atStart) parts.push(Buffer.from(`${line.time} `));
+      if (timestamps && this.#atStart) parts.push(Buffer.from(`${withNanoseconds(line.time)} `));
       parts.push(line.content);
       if (!line.partial) parts.push(Buffer.from("\n"));
       this.#atStart = !line.partial;

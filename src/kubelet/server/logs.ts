@@ -27,8 +27,11 @@ export function logOptions(q: URLSearchParams, now: number): LogOptions & { prev
     throw new HttpError(400, `invalid sinceTime: ${JSON.stringify(time)}`);
   if (seconds !== undefined && time)
     throw new HttpError(422, "at most one of sinceTime and sinceSeconds may be given");
-  const tail = q.get("tailLines") ?? q.get("tail");
+  const tailName = q.get("tail") ? "tail" : "tailLines";
+  const tail = q.get(tailName);
   const stream = q.get("stream")?.toLowerCase();
+  if (stream && !["all", "stdout", "stderr"].includes(stream))
+    throw new HttpError(422, `invalid stream: ${JSON.stringify(q.get("stream"))}`);
   const {
     previous = false,
     follow = false,
@@ -38,9 +41,7 @@ export function logOptions(q: URLSearchParams, now: number): LogOptions & { prev
     previous,
     follow,
     timestamps,
-    ...(tail && tail !== "all"
-      ? { tail: count(q, q.has("tailLines") ? "tailLines" : "tail") }
-      : {}),
+    ...(tail && tail !== "all" ? { tail: count(q, tailName) } : {}),
     ...(since === undefined ? {} : { since }),
     limitBytes: count(q, "limitBytes", 1),
     ...(stream === "stdout" || stream === "stderr" ? { stream } : {}),

@@ -8,6 +8,7 @@ import { withDefaults } from "../../api/options/settings.ts";
 import { Pki } from "../../cluster/credentials/pki.ts";
 import { logger, setLogWriter } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { Code, RpcError } from "../../rpc/model/types.ts";
 import { dialExec } from "../../rpc/remotecommand/mod.ts";
 import { OciRuntime } from "../../runtime/oci/runtime.ts";
 import { StreamingServer } from "../../runtime/streaming/server.ts";
@@ -63,7 +64,7 @@ beforeAll(async () => {
       pleg: { get: () => found },
       cri: { runtime: { exec } },
     },
-    pods: { pods: [], find: () => ({ metadata: { uid: "u" } }) },
+    pods: { pods: [], desiredPods: [], find: () => ({ metadata: { uid: "u" } }) },
     nodeName: "node",
     settings: withDefaults(serverOptions, {}),
     configz: () => ({ maxPods: 110 }),
@@ -180,6 +181,13 @@ test("an internal error is logged with its stack, also in a request for a stream
   const run = await fetch(`${broken.address}/run/ns/p/c?cmd=ls`, { method: "POST", tls });
   expect(run.status).toBe(500);
   expect(lines.join("").match(/ stack="TypeError.*?server\.test\.ts/g)).toHaveLength(2);
+});
+
+test("a container that the runtime no longer has is not found", async () => {
+  const runtime = { exec: () => Promise.reject(new RpcError(Code.NotFound, "no container")) };
+  await using other = await restricted({}, { cri: { runtime } });
+  const url = `${other.address}/exec/ns/p/c?command=a&output=1&error=1`;
+  await expect(dialExec({ url, tls: { ca, ...admin } }, streams)).rejects.toThrow('"code":404');
 });
 
 test("debugging handlers and the node's logs can be turned off", async () => {

@@ -9,6 +9,7 @@ import { HealthResults } from "../../platform/health-results.ts";
 import { type Logger, stackOf } from "../../platform/log.ts";
 import { type Histogram, METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
 import { annotationsWithSource } from "../../pod/labels.ts";
+import { isRunning } from "../../pod/runtime-pod.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
@@ -28,10 +29,11 @@ import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
 import { withIdleTimeout } from "./idle-timeout.ts";
 import { type ComponentLogs, containerLogs } from "./logs.ts";
 import { metricsText, type NodeMetrics, probeMetrics, resourceMetrics } from "./metrics.ts";
+import { checkShape, parsePath, type RequestPath } from "./paths.ts";
 import { withJsonBody } from "./request-body.ts";
 import type { ServingOptions } from "./serving.ts";
 import { acceptsTokens, type ServerSettings } from "./settings.ts";
-import { runningContainer, serveStream } from "./streaming.ts";
+import { runningContainer, serveStream, streamTarget } from "./streaming.ts";
 import { systemLogs } from "./system-logs.ts";
 
 export interface KubeletServerOptions {
@@ -74,7 +76,7 @@ type Handler = (
 const routes: Record<string, Handler> = {
   healthz: (s, [only], query, reply) => reply.text(...healthz(only, query, () => s.checkHealth())),
   pods: (s, _, __, reply) => {
-    const items = s.options.pods.pods.map((pod) => ({
+    const items = s.options.pods.desiredPods.map((pod) => ({
       ...pod,
       metadata: { ...pod.metadata, annotations: annotationsWithSource(pod) },
     }));
@@ -85,7 +87,7 @@ const routes: Record<string, Handler> = {
       kind: "PodList",
       apiVersion: "v1",
       metadata: {},
-      items: [...s.options.context.pleg.pods.values()].map((rt) => ({
+      items: [...s.options.context.pleg.pods.values()].filter(isRunning).map((rt) => ({
         metadata: { name: rt.name, namespace: rt.namespace, uid: rt.uid },
         spec: {
           containers: rt.containers
@@ -141,12 +143,12 @@ const routes: Record<string, Handler> = {
     reply.json(await summary(context, { nodeName, pods: pods.pods, rateOf, onlyCpuAndMemory }));
   },
   containerLogs: (s, parts, query, reply) => containerLogs(s.options, parts, query, reply),
-  logs: async (s, parts, parameters, reply) => {
-    if (!s.options.logQuery) return systemLogs(parts, reply);
+  logs: async (s, parts, parameters, reply, _, head) => {
+    if (!s.options.logQuery) return systemLogs(parts, head, reply);
     const { parseLogQuery, queryLogs } = await import("./log-query.ts");
     const query = parseLogQuery(parameters);
     if (query && parts.some(Boolean)) throw new HttpError(406, "path not allowed in query mode\n");
-    return query ? queryLogs(query, reply) : systemLogs(parts, reply);
+    return query ? queryLogs(query, reply) : systemLogs(parts, head, reply);
   },
   images: async (s, [method = ""], _, reply, body) => {
     if (!s.options.handleImageRequest || !body) throw new HttpError(404, "404 page not found\n");
@@ -177,26 +179,17 @@ const routes: Record<string, Handler> = {
       cmd,
       timeout: 0n,
     });
-    reply.text(200, Buffer.concat([response.stdout, response.stderr]));
+    const { stdout, stderr, exitCode } = response;
+    if (exitCode !== 0)
+      return reply.text(
+        500,
+        `command '${cmd.join(" ")}' exited with ${exitCode}: ${Buffer.from(stderr)}`,
+      );
+    reply.text(200, Buffer.concat([stdout, stderr]));
   },
 };
 
 const streams = new Set(["exec", "attach", "portForward"]);
-const GET = ["GET", "HEAD"];
-/** A request is authorized by its method, so a route that reads or runs something serves no other. */
-const methodsByRoute: ReadonlyMap<string, readonly string[]> = new Map<string, readonly string[]>([
-  ...["pods", "runningpods", "containerLogs", "logs", "sockets", "flows"].map(
-    (route) => [route, GET] as const,
-  ),
-  ...[...streams].map((route) => [route, ["GET", "POST"]] as const),
-  ["stats", [...GET, "POST"]],
-  ["run", ["POST"]],
-]);
-
-function checkMethod({ method }: RequestHead, route: string): void {
-  if (methodsByRoute.get(route)?.includes(method) === false)
-    throw new HttpError(405, "405: Method Not Allowed");
-}
 
 /** The routes that --enable-debugging-handlers=false disables. */
 const debugging = new Set([
@@ -348,19 +341,22 @@ export class KubeletServer {
     body: Body,
   ): Promise<void> {
     try {
-      const { url, parts } = this.#parse(head.url);
-      if (peer) await this.#authorize(peer, head, url.pathname);
-      else if (!readOnly.has(parts[0] ?? "")) throw new HttpError(404, "404 page not found\n");
-      this.#checkEnabled(parts[0]);
+      const path = parsePath(head.url);
+      const { url, route, parts } = path;
+      if (peer) await this.#authorize(peer, head, path);
+      else if (!readOnly.has(route)) throw new HttpError(404, "404 page not found\n");
+      this.#checkEnabled(route);
       const { componentInfo } = this.options;
       if (enabledZPagePaths(componentInfo.gates).includes(url.pathname)) {
         const page = await renderZPage(componentInfo, url.pathname, head.headers.accept);
         return reply.text(page.status, page.body, page.headers["content-type"]);
       }
-      const verb = parts.shift() ?? "";
-      checkMethod(head, verb);
-      if (streams.has(verb)) throw new HttpError(400, "Upgrade request required");
-      const handler = Object.hasOwn(routes, verb) ? routes[verb] : undefined;
+      checkShape(head.method, path);
+      if (streams.has(route)) {
+        await streamTarget(this.options.context, this.options.pods, path, head);
+        throw new HttpError(400, "Upgrade request required");
+      }
+      const handler = Object.hasOwn(routes, route) ? routes[route] : undefined;
       if (!handler) throw new HttpError(404, "404 page not found\n");
       await handler(this, parts, url.searchParams, reply, body, head);
     } catch (error) {
@@ -386,26 +382,19 @@ export class KubeletServer {
     // A client disconnect is not a server error.
     socket.on("error", () => socket.destroy());
     try {
-      const { url, parts } = this.#parse(request.url);
-      await this.#authorize(peer, request, url.pathname);
-      this.#checkEnabled(parts[0]);
-      const verb = parts.shift() ?? "";
-      checkMethod(request, verb);
-      if (!streams.has(verb)) throw new HttpError(404, "404 page not found\n");
+      const path = parsePath(request.url);
+      const { route } = path;
+      await this.#authorize(peer, request, path);
+      this.#checkEnabled(route);
+      checkShape(request.method, path);
+      if (!streams.has(route)) throw new HttpError(404, "404 page not found\n");
       const { streamingConnectionIdleTimeout: timeout } = this.options.settings;
       const upgrade = {
         request,
         socket: timeout > 0 ? withIdleTimeout(socket, timeout, this.options.context.clock) : socket,
         head,
       };
-      await serveStream(
-        this.options.context,
-        this.options.pods,
-        verb,
-        parts,
-        url.searchParams,
-        upgrade,
-      );
+      await serveStream(this.options.context, this.options.pods, path, upgrade);
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;
       // A refusal, such as for a container that has just exited, is no bug.
@@ -430,7 +419,7 @@ export class KubeletServer {
     this.options.log.error("Failed to handle request", error, { path: url, stack: stackOf(error) });
   }
 
-  #checkEnabled(route = ""): void {
+  #checkEnabled(route: string): void {
     const { enableDebuggingHandlers, enableSystemLogHandler } = this.options.settings;
     if (!enableDebuggingHandlers && debugging.has(route))
       throw new HttpError(405, "Debug endpoints are disabled.\n");
@@ -438,29 +427,20 @@ export class KubeletServer {
       throw new HttpError(405, "logs endpoint is disabled.\n");
   }
 
-  #parse(path: string): { url: URL; parts: string[] } {
-    const url = new URL(path, "https://kubelet");
-    const parts = url.pathname
-      .split("/")
-      .filter((p) => p !== "")
-      .map(decodeURIComponent);
-    return { url, parts };
-  }
-
   async #authorize(
     { certificate }: Peer,
     { method, headers }: RequestHead,
-    path: string,
+    { url, route }: RequestPath,
   ): Promise<void> {
     const { settings } = this.options;
     // Unauthenticated, like upstream's localhost health endpoint. It reveals nothing.
-    if (settings.anonymousAuth !== false && (path === "/healthz" || path === "/healthz/ping"))
+    if (settings.anonymousAuth !== false && ["/healthz", "/healthz/ping"].includes(url.pathname))
       return;
     await this.#authorizer.check(
       certificate,
       acceptsTokens(settings) ? headers.authorization : undefined,
       method,
-      path,
+      route,
     );
   }
 }

@@ -4,14 +4,20 @@
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { urlPort } from "../../platform/url-port.ts";
+import { isStaticPod } from "../../pod/labels.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
-import { execStreams } from "../../rpc/remotecommand/protocol.ts";
+import {
+  type ExecStreams,
+  execStreams,
+  PORT_FORWARD_TUNNEL,
+} from "../../rpc/remotecommand/protocol.ts";
 import { formatRpcError } from "../cri/client.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type RequestHead } from "./http.ts";
+import type { RequestPath } from "./paths.ts";
 
 /** Parses /verb/{namespace}/{pod}[/{uid}][/{container}] into the pod and the remaining segments. */
 function podOf(
@@ -21,8 +27,11 @@ function podOf(
 ): { pod: coreV1.Pod; container: string } {
   const [namespace = "", name = "", ...rest] = parts;
   const container = withContainer ? (rest.pop() ?? "") : "";
-  const pod = pods.find(namespace, name, rest[0]);
-  if (!pod) throw new HttpError(404, `pod does not exist`);
+  const pod = pods.find(namespace, name);
+  if (!pod) throw new HttpError(404, "pod does not exist");
+  // A client knows a static pod by the UID of its mirror pod.
+  if (rest[0] && rest[0] !== pod.metadata.uid && !isStaticPod(pod))
+    throw new HttpError(404, "pod not found");
   return { pod, container };
 }
 
@@ -50,6 +59,59 @@ export async function runningContainer(
   return found;
 }
 
+const statusByCode: Partial<Record<Code, number>> = {
+  [Code.NotFound]: 404,
+  [Code.ResourceExhausted]: 429,
+};
+
+function streamsOf(query: URLSearchParams): ExecStreams {
+  const streams = execStreams(query);
+  if (!streams.stdin && !streams.stdout && !streams.stderr)
+    throw new HttpError(400, "you must specify at least 1 of stdin, stdout, stderr");
+  return streams;
+}
+
+/** Only the WebSocket protocols with channels need the ports. SPDY names them in its streams. */
+function portsOf(query: URLSearchParams, { headers }: RequestHead): number[] {
+  const hasChannels =
+    headers.upgrade?.toLowerCase() === "websocket" &&
+    !headers["sec-websocket-protocol"]?.includes(PORT_FORWARD_TUNNEL);
+  const lists = query.getAll("port");
+  if (hasChannels && lists.length === 0)
+    throw new HttpError(400, 'query parameter "port" is required');
+  return lists.flatMap((list) =>
+    list.split(",").map((text) => {
+      if (list === "") throw new HttpError(400, 'query parameter "port" cannot be empty');
+      if (!/^\d+$/.test(text) || Number(text) > 65_535)
+        throw new HttpError(400, `unable to parse ${JSON.stringify(list)} as a port`);
+      if (Number(text) === 0) throw new HttpError(400, `port ${JSON.stringify(list)} must be > 0`);
+      return Number(text);
+    }),
+  );
+}
+
+/** Checks a request for a stream, and returns the call that gets its URL from the runtime. */
+export async function streamTarget(
+  context: PodContext,
+  pods: PodManager,
+  { route, parts, url: { searchParams: query } }: RequestPath,
+  head: RequestHead,
+): Promise<() => Promise<{ url: string }>> {
+  const { runtime } = context.cri;
+  if (route === "portForward") {
+    const port = portsOf(query, head);
+    const { uid, name, namespace } = podOf(pods, parts, false).pod.metadata;
+    const sandbox = context.pleg.get(uid!).sandboxes.find((s) => s.ready);
+    if (!sandbox) throw new HttpError(404, `pod not found ("${name}_${namespace}")`);
+    return () => runtime.portForward({ podSandboxId: sandbox.id, port });
+  }
+  const streams = streamsOf(query);
+  const { id: containerId } = await runningContainer(context, pods, parts, route);
+  return route === "exec"
+    ? () => runtime.exec({ containerId, cmd: query.getAll("command"), ...streams })
+    : () => runtime.attach({ containerId, ...streams });
+}
+
 /**
  * Serves an exec, attach or portForward upgrade request. May throw HttpError before the upgrade is
  * accepted.
@@ -57,13 +119,11 @@ export async function runningContainer(
 export async function serveStream(
   context: PodContext,
   pods: PodManager,
-  verb: string,
-  parts: string[],
-  query: URLSearchParams,
+  path: RequestPath,
   upgrade: Upgrade<RequestHead>,
 ): Promise<void> {
-  if (verb === "attach" && execStreams(query).stdin) {
-    const { pod, container: name } = podOf(pods, parts.slice(), true);
+  if (path.route === "attach" && execStreams(path.url.searchParams).stdin) {
+    const { pod, container: name } = podOf(pods, path.parts, true);
     const container = findContainer(context.pleg.get(pod.metadata.uid!), name);
     const { attachesFromStart, attachFromStart } = await import("./attach.ts");
     if (
@@ -72,46 +132,12 @@ export async function serveStream(
     )
       return attachFromStart({ context, pods, uid: pod.metadata.uid!, container, upgrade });
   }
-  passThrough(upgrade, await streamUrl(context, pods, verb, parts, query));
-}
-
-/** Requests a streaming URL from the runtime. */
-async function streamUrl(
-  context: PodContext,
-  pods: PodManager,
-  verb: string,
-  parts: string[],
-  q: URLSearchParams,
-): Promise<URL> {
-  const { runtime } = context.cri;
-  const streams = execStreams(q);
   try {
-    if (verb === "exec") {
-      const { id } = await runningContainer(context, pods, parts);
-      return new URL(
-        (await runtime.exec({ containerId: id, cmd: q.getAll("command"), ...streams })).url,
-      );
-    }
-    if (verb === "attach") {
-      const { id } = await runningContainer(context, pods, parts, verb);
-      return new URL((await runtime.attach({ containerId: id, ...streams })).url);
-    }
-    const { pod } = podOf(pods, parts, false);
-    const sandbox = context.pleg.get(pod.metadata.uid!).sandboxes.find((s) => s.ready);
-    if (!sandbox)
-      throw new HttpError(
-        404,
-        `pod not found (${JSON.stringify(`${pod.metadata.name}_${pod.metadata.namespace}`)})`,
-      );
-    const ports = q
-      .getAll("port")
-      .flatMap((p) => p.split(","))
-      .filter((p) => p !== "")
-      .map(Number);
-    return new URL((await runtime.portForward({ podSandboxId: sandbox.id, port: ports })).url);
+    const requestUrl = await streamTarget(context, pods, path, upgrade.request);
+    passThrough(upgrade, new URL((await requestUrl()).url));
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
-    throw new HttpError(error.code === Code.ResourceExhausted ? 429 : 500, formatRpcError(error), {
+    throw new HttpError(statusByCode[error.code] ?? 500, formatRpcError(error), {
       cause: error,
     });
   }

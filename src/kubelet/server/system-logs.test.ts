@@ -14,7 +14,7 @@ writeFileSync(join(logs, "a<b"), "");
 symlinkSync("syslog", join(logs, "latest"));
 symlinkSync("../secret", join(logs, "out"));
 
-async function get(...parts: string[]): Promise<string> {
+async function request(parts: string[], url: string, headers = {}): Promise<string> {
   let text = "";
   const reply = {
     signal: new AbortController().signal,
@@ -27,9 +27,29 @@ async function get(...parts: string[]): Promise<string> {
       text = body;
     },
   };
-  await systemLogs(parts, reply, logs);
+  await systemLogs(parts, { url, headers }, reply, logs);
   return text;
 }
+
+const get = (...parts: string[]): Promise<string> => request(parts, "/logs/");
+
+test("the links of a directory work also if its URL has no final slash", async () => {
+  expect(await request([], "/logs/")).toContain('href="./syslog"');
+  expect(await request([], "/logs?x=/")).toContain('href="./logs/syslog"');
+});
+
+test("a Range header selects a part of a file", async () => {
+  const part = (range: string) => request(["syslog"], "/logs/syslog", { range });
+  const ranges = ["bytes=2-", "bytes=2-3", "bytes=-3", "bytes=2-99", "bytes=0-1,3-4"];
+  expect(await Promise.all(ranges.map(part))).toEqual([
+    "line\n",
+    "li",
+    "ne\n",
+    "line\n",
+    "a line\n",
+  ]);
+  await expect(part("bytes=7-")).rejects.toMatchObject({ status: 416 });
+});
 
 test("directories are listed and files are served unchanged", async () => {
   expect((await get()).match(/>[^<\n]+</g)).toEqual([
