@@ -320,7 +320,7 @@ export class Kubelet implements Component {
       [...pleg.pods.values()].filter(({ owner }) => owner === o.rootDir),
     );
     // Also without static pods, whose mirror pods may be left from other settings.
-    const mirrorPods = new MirrorPods(o.transport, () => node.node?.metadata.uid, this.#log);
+    const mirrorPods = new MirrorPods(o.transport, () => node.node?.metadata, this.#log);
     const mirrors = new MirrorPodReconciler(mirrorPods, context.statuses, o.nodeName, this.#clock);
     this.#background.push(mirrors);
     const staticPods = await this.#staticPods(manager, context, mirrors);

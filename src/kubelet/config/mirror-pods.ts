@@ -9,18 +9,24 @@ import { CONFIG_HASH_ANNOTATION } from "../../pod/labels.ts";
 /** Creates and deletes mirror pods. The methods return false if a retry is needed. */
 export class MirrorPods {
   readonly #transport: ApiTransport;
-  readonly #nodeUid: () => string | undefined;
+  readonly #node: () => coreV1.Node["metadata"] | undefined;
   readonly #log: Logger;
 
-  constructor(transport: ApiTransport, nodeUid: () => string | undefined, log: Logger) {
+  constructor(
+    transport: ApiTransport,
+    node: () => coreV1.Node["metadata"] | undefined,
+    log: Logger,
+  ) {
     this.#transport = transport;
-    this.#nodeUid = nodeUid;
+    this.#node = node;
     this.#log = log;
   }
 
   async create(pod: coreV1.Pod, nodeName: string): Promise<boolean> {
     const { uid: _, ...metadata } = pod.metadata;
-    const owner = this.#nodeUid();
+    const { uid: owner, deletionTimestamp } = this.#node() ?? {};
+    // The garbage collector would delete it again.
+    if (deletionTimestamp) return false;
     const mirror = {
       ...pod,
       metadata: {

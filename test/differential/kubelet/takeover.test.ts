@@ -24,7 +24,7 @@ import { upstreamProgram, versionsOf } from "../setup.ts";
 import { NODE_IP, startUpstream } from "./kubelets.ts";
 
 const NODE = "side-two";
-const NAMES = ["static", "kept", "deleted"];
+const NAMES = ["static", "kept", "deleted", "fixed"];
 
 /** A pod that records its start, and its stop, which takes a second, in a file of the host. */
 function recordingPod(name: string, dir: string): core.Pod {
@@ -68,6 +68,8 @@ test.skipIf(lacks(...containerdContainers, upstreamProgram("kubelet"))).each(["s
     const recorded = (): string[] =>
       NAMES.map((name) => readFileSync(join(records, name), "utf8").trim().replaceAll("\n", " "));
     writeFileSync(join(staticPodPath, "a.json"), JSON.stringify(recordingPod("static", records)));
+    const fixed = { ...recordingPod("fixed", records), metadata: { name: "fixed", uid: "fixed" } };
+    writeFileSync(join(staticPodPath, "b.json"), JSON.stringify(fixed));
     for (const name of ["kept", "deleted"])
       await api.create({ ...pods, namespace }, recordingPod(name, records));
     const settings = { containerRuntimeEndpoint: `unix://${socket}`, staticPodPath };
@@ -84,11 +86,11 @@ test.skipIf(lacks(...containerdContainers, upstreamProgram("kubelet"))).each(["s
       const stranger = { rootDir: join(dir, "other"), runtimeEndpoint: socket, kubernetesVersion };
       await terminatePods(stranger);
       await removeAllPods(stranger);
-      expect(recorded()).toEqual(["start", "start", "start"]);
-      expect(await sandboxes()).toHaveLength(3);
+      expect(recorded()).toEqual(NAMES.map(() => "start"));
+      expect(await sandboxes()).toHaveLength(4);
       await terminatePods({ ...stranger, rootDir });
       await removeAllPods({ ...stranger, rootDir });
-      expect(recorded()).toEqual(["start stop", "start stop", "start stop"]);
+      expect(recorded()).toEqual(NAMES.map(() => "start stop"));
       expect(await sandboxes()).toEqual([]);
       return;
     }
@@ -106,11 +108,15 @@ test.skipIf(lacks(...containerdContainers, upstreamProgram("kubelet"))).each(["s
     });
     cleanUp.defer(() => kubelet.stop());
     await kubelet.start();
-    await eventually(() => expect(recorded()).toEqual(["start stop start", "start", "start stop"]));
-    await eventually(async () => expect(await sandboxes()).toHaveLength(2));
+    await eventually(() =>
+      expect(recorded()).toEqual(["start stop start", "start", "start stop", "start"]),
+    );
+    await eventually(async () => expect(await sandboxes()).toHaveLength(3));
     await eventually(async () => {
       const mirror = await api.get<core.Pod>({ ...pods, namespace, name: `static-${NODE}` });
-      const { uid } = kubelet.activePods.find((pod) => pod.metadata.name !== "kept")!.metadata;
+      const { uid } = kubelet.activePods.find(
+        (pod) => pod.metadata.name === `static-${NODE}`,
+      )!.metadata;
       expect(mirror.metadata.annotations?.["kubernetes.io/config.mirror"]).toBe(uid!);
       expect(mirror.status?.phase).toBe("Running");
     });

@@ -150,7 +150,7 @@ test("a kubelet creates only mirror pods", async () => {
     metadata: { name: "static" },
     spec: { containers: [{ name: "c", image: "i" }] },
   };
-  const mirrors = new MirrorPods(one, () => uid, log);
+  const mirrors = new MirrorPods(one, () => ({ uid }), log);
   expect(await mirrors.create(staticPod(file, "one", "/static.yaml", defaultGates), "one")).toBe(
     true,
   );
