@@ -1,5 +1,5 @@
 // Creates the backend that the network configuration selects.
-import type { Family } from "../api/rules/ip.ts";
+import type { Family, Network } from "../api/rules/ip.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { HostGateway } from "./host-gw.ts";
 import type { Backend, ExternalInterface, LeaseAttributes, NetworkConfig } from "./model/types.ts";
@@ -17,6 +17,8 @@ export interface BackendOptions {
   netns?: string;
   /** This host's lease attributes from its previous run. */
   storedAttributes: Partial<LeaseAttributes>;
+  /** The networks of an earlier configuration. */
+  staleNetworks?: readonly Network[];
   names?: DeviceNames;
   wireguardKeyFile?: string | undefined;
 }
@@ -27,6 +29,7 @@ export async function makeBackend({
   ip,
   netns,
   storedAttributes,
+  staleNetworks,
   names,
   wireguardKeyFile,
 }: BackendOptions): Promise<Backend> {
@@ -37,7 +40,9 @@ export async function makeBackend({
         config: { ...config, backend },
         external,
         ip,
+        netns,
         storedAttributes,
+        staleNetworks,
         ...(names ? { devices: names } : {}),
       });
     case "wireguard": {

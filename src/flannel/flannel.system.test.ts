@@ -181,6 +181,59 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await until("what the store said last is done", () => a.canPing(c));
   });
 
+  /** Stores a lease of a host that does not exist. */
+  async function putLease(store: MemoryStore, n: number, BackendData: object): Promise<void> {
+    const key = bytes(`/coreos.com/network/subnets/10.244.${n}.0-24`);
+    const value = bytes(
+      JSON.stringify({ PublicIP: "10.9.0.99", BackendType: "vxlan", BackendData }),
+    );
+    await store.txn([], [{ type: "put", key, value }]);
+  }
+
+  test("a host with two leases gets both routes, and a bad lease leaves this host ready", async () => {
+    const [host] = hosts as [TestHost];
+    const store = await configured(vxlan);
+    await putLease(store, 19, {});
+    for (const n of [20, 21]) await putLease(store, n, { VtepMAC: "02:00:00:00:00:99" });
+    const flannel = await start(host, store);
+    try {
+      await until("it is ready", () => flannel.notReady() === undefined);
+      expect((await host.run("ip", "route")).match(/^10\.244\.(19|2\d)\./gm)).toEqual([
+        "10.244.20.",
+        "10.244.21.",
+      ]);
+    } finally {
+      await flannel.stop();
+    }
+  });
+
+  test("it is not ready while the kernel refuses a route", async () => {
+    const [host] = hosts as [TestHost];
+    const store = await configured(vxlan);
+    // The kernel takes no gateway that is an address of this host.
+    await host.run("ip", "address", "add", "10.244.30.0/32", "dev", "lo");
+    await putLease(store, 30, { VtepMAC: "02:00:00:00:00:99" });
+    const flannel = await start(host, store);
+    try {
+      await until("it says why", () => /route replace 10.244.30.0/.test(flannel.notReady() ?? ""));
+      await host.run("ip", "address", "delete", "10.244.30.0/32", "dev", "lo");
+      await until("it is ready", () => flannel.notReady() === undefined);
+    } finally {
+      await flannel.stop();
+    }
+  });
+
+  test("the device ignores router advertisements, and keeps another program's address", async () => {
+    const [host] = hosts as [TestHost];
+    const store = await configured(vxlan);
+    await (await start(host, store)).stop();
+    const acceptRa = "/proc/sys/net/ipv6/conf/flannel.1/accept_ra";
+    await host.run("sh", "-ec", `ip address add 192.0.2.7/32 dev flannel.1; echo 1 > ${acceptRa}`);
+    await (await start(host, store)).stop();
+    expect(await host.run("cat", acceptRa)).toMatch(/^0/);
+    expect(await host.run("ip", "address", "show", "flannel.1")).toContain("192.0.2.7/32");
+  });
+
   test("the host's firewall is opened where it blocks pods, and left alone with EnableNFTables", async () => {
     const [host] = hosts as [TestHost];
     await host.run(

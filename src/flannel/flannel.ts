@@ -16,7 +16,7 @@ import { type DeviceNames, makeBackend } from "./backend.ts";
 import { Host } from "./host.ts";
 import type { InterfaceSelector } from "./interface.ts";
 import { type TableNames, type TrafficOptions, trafficTables } from "./masquerade.ts";
-import { subnetsOutside } from "./model/peers.ts";
+import { SkippedLeasesError, subnetsOutside } from "./model/peers.ts";
 import type {
   Backend,
   ExternalInterface,
@@ -97,7 +97,7 @@ export class Flannel implements Component {
   #outsideSubnets: readonly Network[] = [];
   #running: Promise<void> = Promise.resolve();
   /** The last sync error of each part (routes, nftables, firewall). */
-  readonly #lastErrors = new Map<string, string>();
+  readonly #lastErrors = new Map<string, Error>();
 
   constructor(options: FlannelOptions) {
     this.#options = options;
@@ -121,7 +121,17 @@ export class Flannel implements Component {
     const ofStore = this.#options.subnets.notReady();
     return this.#notReadyReason === WAITING_FOR_PEERS
       ? (ofStore ?? WAITING_FOR_PEERS)
-      : (this.#notReadyReason ?? ofStore);
+      : (this.#notReadyReason ?? this.#kernelProblem() ?? ofStore);
+  }
+
+  /** Another host's bad lease does not count, or it would make every host unready. */
+  #kernelProblem(): string | undefined {
+    for (const part of ["routes", "nftables"]) {
+      const error = this.#lastErrors.get(part);
+      if (error && !(error instanceof SkippedLeasesError))
+        return `failed to sync kernel ${part}: ${error.message}`;
+    }
+    return undefined;
   }
 
   /** Returns the metrics in the Prometheus text format. */
@@ -177,11 +187,14 @@ export class Flannel implements Component {
       ranges.map((range) => range.network.family),
     );
     this.#log.info("Using interface", { ...external });
+    const networks = ranges.map((range) => range.network);
+    const staleNetworks = this.#staleNetworks(networks);
     const backend = await makeBackend({
       config,
       external,
       ip: this.#host.ip,
       storedAttributes,
+      staleNetworks,
       wireguardKeyFile,
       ...(netns === undefined ? {} : { netns }),
       ...(names?.devices ? { names: names.devices } : {}),
@@ -194,10 +207,9 @@ export class Flannel implements Component {
         : [];
       const traffic = new StaticTables(this.#host.nft, this.#host.tablesGeneration, tables);
       await traffic.ensure();
-      const networks = ranges.map((range) => range.network);
       const firewallNetworks = this.#traffic?.forward && !config.enableNFTables ? networks : [];
       await this.#openFirewall(firewallNetworks);
-      await this.#host.deleteRoutes(this.#staleNetworks(networks));
+      await this.#host.deleteRoutes(staleNetworks);
       writeSubnetFile(
         subnetFile,
         config,
@@ -318,19 +330,17 @@ export class Flannel implements Component {
 
   /** Runs one sync, records its metrics, and logs each distinct error once. */
   async #syncPart(part: string, sync: () => Promise<string[]>): Promise<void> {
-    let errorMessage: string | undefined;
     try {
       const changes = await sync();
       this.#changes.inc(changes.length, { part });
       if (changes.length > 0) this.#log.info(`Updated kernel ${part}`, { changes: changes.length });
       for (const change of changes) this.#log.info(change, {}, 1);
+      this.#lastErrors.delete(part);
     } catch (error) {
-      errorMessage = (error as Error).message;
       this.#failures.inc(1, { part });
-      if (errorMessage !== this.#lastErrors.get(part))
+      if ((error as Error).message !== this.#lastErrors.get(part)?.message)
         this.#log.error(`Failed to sync kernel ${part}`, error);
+      this.#lastErrors.set(part, error as Error);
     }
-    if (errorMessage === undefined) this.#lastErrors.delete(part);
-    else this.#lastErrors.set(part, errorMessage);
   }
 }

@@ -3,7 +3,7 @@ import { formatNetwork, type Network } from "../api/rules/ip.ts";
 import { linksTo, runCommands } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, type Route, routeChanges } from "../network/kernel/routes.ts";
-import { peersOf } from "./model/peers.ts";
+import { peersOf, throwSyncErrors } from "./model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
 import type {
   Backend,
@@ -52,8 +52,9 @@ export class HostGateway implements Backend {
   async syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
     const { ip, external } = this.#options;
     const errors: string[] = [];
+    const skipped: string[] = [];
     const peers = this.#networks.flatMap(({ family }) =>
-      peersOf(peerLeases, family, "host-gw", errors),
+      peersOf(peerLeases, family, "host-gw", skipped),
     );
     const links = await linksTo(
       ip,
@@ -62,7 +63,7 @@ export class HostGateway implements Backend {
     const desired = peers.flatMap(({ subnet, host }): Route[] => {
       if (links.get(host) === external.name)
         return [{ subnet, via: host, dev: external.name, onlink: false }];
-      errors.push(
+      skipped.push(
         `no route to ${formatNetwork(subnet)}: its host ${host} is not on the link of ${external.name}, which host-gw requires; use vxlan with DirectRouting`,
       );
       return [];
@@ -78,7 +79,7 @@ export class HostGateway implements Backend {
       }),
       errors,
     );
-    if (errors.length > 0) throw new Error(errors.join("; "));
+    throwSyncErrors(errors, skipped);
     return done;
   }
 

@@ -175,3 +175,13 @@ describe("the external interface", () => {
     expect(isUnchanged({ ...link(2, "eth0", v4, v6), mtu: 9000 }, external)).toBe(false);
   });
 });
+
+test("--iface-regex has Go's syntax", () => {
+  const selector = { patterns: ["^(?P<kind>eth)[[:digit:]]\\z"] };
+  expect(chooseInterface(selector, ["IPv4"], host).name).toBe("eth0");
+});
+
+test("a public address that the interface has is also the source of packets", () => {
+  const selector = { names: ["eth1"], publicIPv6: "fd02:0::7" };
+  expect(chooseInterface(selector, ["IPv4", "IPv6"], host).addressV6).toBe("fd02::7");
+});

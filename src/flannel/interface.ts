@@ -1,5 +1,6 @@
 // Selects the external interface as upstream does (pkg/ipmatch): by name or address, then by
 // pattern, then by the route to an address, and otherwise by the default route.
+
 import {
   contains,
   type Family,
@@ -8,6 +9,7 @@ import {
   parseNetwork,
 } from "../api/rules/ip.ts";
 import { canonicalAddress, type ListedRoute } from "../network/kernel/routes.ts";
+import { compileGoRegex } from "../platform/go-regex.ts";
 import type { ExternalInterface } from "./model/types.ts";
 
 export interface InterfaceSelector {
@@ -108,11 +110,10 @@ interface Match {
   addressV6?: string;
 }
 
-/** Compiles a Go regular expression, which may start with inline flags. */
-function compileGoRegex(text: string): RegExp {
-  const [, flags = "", rest = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
+function matcherOf(text: string): (candidate: string) => boolean {
   try {
-    return new RegExp(rest, flags);
+    const pattern = compileGoRegex(text);
+    return (candidate) => pattern.matcher(candidate).find();
   } catch (error) {
     throw new Error(
       `could not compile the IP address regex '${text}': ${(error as Error).message}`,
@@ -150,11 +151,11 @@ class Chooser {
   }
 
   byPattern(text: string): Match {
-    const regex = compileGoRegex(text);
+    const matches = matcherOf(text);
     for (const link of this.#state.interfaces) {
       const [first, second] = this.#families.map((family) => ({
         family,
-        ip: usableAddresses(link, family).find((ip) => regex.test(ip)),
+        ip: usableAddresses(link, family).find(matches),
       }));
       const all = [first, second].filter((f) => f !== undefined);
       if (all.some((f) => f.ip === undefined)) continue;
@@ -162,7 +163,7 @@ class Chooser {
       const [address, addressV6] = [addressOf("IPv4"), addressOf("IPv6")];
       return { link, ...(address ? { address } : {}), ...(addressV6 ? { addressV6 } : {}) };
     }
-    const link = this.#state.interfaces.find((i) => regex.test(i.ifname));
+    const link = this.#state.interfaces.find((i) => matches(i.ifname));
     if (link) return { link };
     throw new Error(
       `could not match pattern ${text} to any of the available network interfaces (${describeInterfaces(this.#state.interfaces, this.#families[0]!)})`,
@@ -221,11 +222,14 @@ export function chooseInterface(
       family === "IPv4"
         ? (["address", "publicIP"] as const)
         : (["addressV6", "publicIPv6"] as const);
-    const address = matchedAddresses[local] ?? usableAddresses(link, family)[0];
+    const usable = usableAddresses(link, family);
+    const publicIP = publicAddress(selector[advertised], family);
+    // Other hosts expect packets from the public address, so it is used if the interface has it.
+    const address = matchedAddresses[local] ?? usable.find((ip) => ip === publicIP) ?? usable[0];
     if (address === undefined)
       throw new Error(`failed to find ${family} address for interface ${link.ifname}`);
     external[local] = address;
-    external[advertised] = publicAddress(selector[advertised], family) ?? address;
+    external[advertised] = publicIP ?? address;
   }
   return external;
 }

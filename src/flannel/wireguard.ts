@@ -14,7 +14,7 @@ import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
 import { WireGuardDevice } from "../network/wireguard/device.ts";
 import { loadPrivateKey, publicKeyOf, WIREGUARD_KEY_PATTERN } from "../network/wireguard/keys.ts";
 import type { WireGuardPeer } from "../network/wireguard/messages.ts";
-import { backendDataOf, subnetOf } from "./model/peers.ts";
+import { backendDataOf, subnetOf, throwSyncErrors } from "./model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
 import type {
   Backend,
@@ -116,6 +116,7 @@ export class WireGuard implements Backend {
   async #sync(peerLeases: readonly Lease[] | undefined): Promise<string[]> {
     const { ip } = this.#options;
     const errors: string[] = [];
+    const skipped: string[] = [];
     const networks = this.#tunnels.flatMap((tunnel) => tunnel.networks);
     const [listed] = await ip.list<ListedRoute>("ip", ["route show table all"]);
     // Without the device, packets for other hosts' pods must not follow the default route.
@@ -133,7 +134,7 @@ export class WireGuard implements Backend {
       const subnets = tunnel.networks.flatMap(
         ({ family }) => subnetOf(this.#ownLease!, family) ?? [],
       );
-      const peers = peerLeases && this.#peers(tunnel, peerLeases, errors);
+      const peers = peerLeases && this.#peers(tunnel, peerLeases, skipped);
       try {
         changes.push(
           ...(await tunnel.device.sync({
@@ -170,11 +171,11 @@ export class WireGuard implements Backend {
         errors,
       )),
     );
-    if (errors.length > 0) throw new Error(errors.join("; "));
+    throwSyncErrors(errors, skipped);
     return changes;
   }
 
-  #peers(tunnel: Tunnel, leases: readonly Lease[], errors: string[]): WireGuardPeer[] {
+  #peers(tunnel: Tunnel, leases: readonly Lease[], skipped: string[]): WireGuardPeer[] {
     const { psk, keepalive, mode } = this.#options.config.backend;
     const peers = new Map<string, WireGuardPeer>();
     for (const lease of leases) {
@@ -196,12 +197,16 @@ export class WireGuard implements Backend {
       const host =
         this.#outerFamily(subnets[0]!.family, lease.attributes) === "IPv4" ? publicIP : publicIPv6;
       const skip = (reason: string) =>
-        errors.push(`no route to ${allowedIPs.join(" and ")}: ${reason}`);
+        skipped.push(`no route to ${allowedIPs.join(" and ")}: ${reason}`);
+      const twin = peers.get(String(publicKey));
       if (backendType !== "wireguard")
         skip(`its host uses the backend ${backendType}, and this host uses wireguard`);
       else if (typeof publicKey !== "string" || !WIREGUARD_KEY_PATTERN.test(publicKey))
         skip("its lease has no valid PublicKey");
-      else if (peers.has(publicKey) || publicKey === publicKeyOf(this.#privateKey))
+      // A host that has registered under a new name also has the lease of its old Node.
+      else if (twin && twin.endpoint?.host === host)
+        peers.set(publicKey, { ...twin, allowedIPs: [...twin.allowedIPs, ...allowedIPs] });
+      else if (twin || publicKey === publicKeyOf(this.#privateKey))
         skip("another host has the same WireGuard key");
       else if (host === undefined) skip(`its lease has no public address for Mode ${mode}`);
       else

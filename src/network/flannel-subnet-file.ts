@@ -15,13 +15,27 @@ export interface SubnetFile {
   ipMasq?: boolean;
 }
 
-/** A missing file and invalid values are ignored, because they only describe the previous run. */
-export function readSubnetFile(path: string): SubnetFile {
+function readValues(path: string): Map<string, string> {
   const values = new Map<string, string>();
   for (const line of (readText(path) ?? "").split("\n")) {
     const [, name, value] = /^\s*(?:export\s+)?(FLANNEL_\w+)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
     if (name) values.set(name, value!.replace(/^(["'])(.*)\1$/, "$2"));
   }
+  return values;
+}
+
+/** All networks that pods get a route to: each variable can be a list. Throws for an invalid one. */
+export function readPodNetworks(path: string): Network[] {
+  const values = readValues(path);
+  const cidrs = ["FLANNEL_NETWORK", "FLANNEL_IPV6_NETWORK"].flatMap(
+    (name) => values.get(name)?.split(",") ?? [],
+  );
+  return [...new Set(cidrs)].map(parseNetwork);
+}
+
+/** A missing file and invalid values are ignored, because they only describe the previous run. */
+export function readSubnetFile(path: string): SubnetFile {
+  const values = readValues(path);
   const network = (name: string, family: Family): Network | undefined => {
     try {
       const found = parseNetwork(values.get(name) ?? "");

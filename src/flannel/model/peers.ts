@@ -62,3 +62,17 @@ export function peersOf(
   }
   return [...peers.values()];
 }
+
+/** Some leases got no route because of their contents. This host itself works. */
+export class SkippedLeasesError extends Error {
+  override name = "SkippedLeasesError";
+}
+
+/**
+ * @param refused the changes that the kernel has refused
+ * @param skipped why leases got no route
+ */
+export function throwSyncErrors(refused: readonly string[], skipped: readonly string[]): void {
+  if (refused.length > 0) throw new Error([...refused, ...skipped].join("; "));
+  if (skipped.length > 0) throw new SkippedLeasesError(skipped.join("; "));
+}

@@ -1,8 +1,9 @@
 // The udp backend: reads packets from a TUN device, and sends each in a UDP datagram to the host of
 // its subnet. The device exists only while this process runs.
-import { closeSync, writeFileSync } from "node:fs";
+import { closeSync } from "node:fs";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type Address, addressBits, type Family, parseAddress } from "../../api/rules/ip.ts";
+import { trySetDeviceSysctl } from "../../network/device-sysctl.ts";
 import { runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
 import {
@@ -19,10 +20,9 @@ import {
   socketAddress,
 } from "../../platform/linux/datagram-socket.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
-import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
 import { openTun, type Tun } from "../../platform/linux/tun.ts";
 import { logger } from "../../platform/log.ts";
-import { peersOf, subnetOf } from "../model/peers.ts";
+import { peersOf, subnetOf, throwSyncErrors } from "../model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "../model/protocol.ts";
 import type {
   Backend,
@@ -76,16 +76,12 @@ interface Running {
  * accept_local.
  */
 function enableAcceptLocal(device: string): void {
-  try {
-    writeFileSync(`${ownSysctlRoot()}/net/ipv4/conf/${device}/accept_local`, "1");
-  } catch (error) {
-    // /proc/sys is read-only in an unprivileged container.
-    if (!["EROFS", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+  const err = trySetDeviceSysctl(`ipv4/conf/${device}/accept_local`, "1");
+  if (err)
     logger("flannel").warn(
       "Failed to set the accept_local sysctl; pods get no ICMP unreachable errors",
-      { err: error },
+      { err },
     );
-  }
 }
 
 interface ListedDevice extends ListedAddresses {
@@ -148,9 +144,10 @@ export class Udp implements Backend {
 
   async syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
     const errors: string[] = [];
+    const skipped: string[] = [];
     const hops = new Map<string, number>();
     const networks: RoutedNetwork[] = this.#families.flatMap((family) =>
-      peersOf(peerLeases, family, "udp", errors, this.#local.family).map(({ subnet, host }) => {
+      peersOf(peerLeases, family, "udp", skipped, this.#local.family).map(({ subnet, host }) => {
         if (!hops.has(host)) hops.set(host, hops.size);
         return { network: subnet, hop: hops.get(host)! };
       }),
@@ -162,7 +159,7 @@ export class Udp implements Backend {
     );
     this.#knowsPeers = true;
     const changes = await this.#ensureDevice(errors);
-    if (errors.length > 0) throw new Error(errors.join("; "));
+    throwSyncErrors(errors, skipped);
     return changes;
   }
 

@@ -1,7 +1,9 @@
 // The vxlan backend. Each lease becomes three kernel entries: a route through the remote VTEP's
 // overlay address, a neighbor entry with its MAC address, and an FDB entry with its host's public
 // IP.
-import { type Family, formatAddress, formatNetwork } from "../../api/rules/ip.ts";
+
+import { type Family, formatAddress, formatNetwork, type Network } from "../../api/rules/ip.ts";
+import { trySetDeviceSysctl } from "../../network/device-sysctl.ts";
 import { linksTo, runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
 import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
@@ -17,7 +19,8 @@ import {
   type Vtep,
 } from "../../network/kernel/mod.ts";
 import { type Device, deviceChanges, type ListedDevice } from "../../network/kernel/vxlan.ts";
-import { backendDataOf, type Peer, peersOf, subnetOf } from "../model/peers.ts";
+import { inNamespace } from "../../platform/linux/netns.ts";
+import { backendDataOf, type Peer, peersOf, subnetOf, throwSyncErrors } from "../model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "../model/protocol.ts";
 import type {
   Backend,
@@ -42,6 +45,10 @@ export interface VxlanOptions {
   ip: IpRoute;
   /** This host's lease attributes from its previous run. */
   storedAttributes?: Partial<LeaseAttributes>;
+  /** The network namespace that `ip` works in, if not this process's own. */
+  netns?: string | undefined;
+  /** The networks of an earlier configuration, whose addresses the devices may still have. */
+  staleNetworks?: readonly Network[] | undefined;
   /** Names of the devices, instead of flannel.VNI and flannel-v6.VNI. */
   devices?: Partial<Record<Family, string>>;
 }
@@ -137,15 +144,25 @@ export class Vxlan implements Backend {
     this.#ownLease = ownLease;
     const errors: string[] = [];
     await this.#syncDevices(errors);
-    if (errors.length > 0) throw new Error(errors.join("; "));
+    throwSyncErrors(errors, []);
+    for (const { device } of this.#familyDevices) this.#ignoreRouterAdvertisements(device.name);
+  }
+
+  /** Anyone who can send a VXLAN packet could otherwise give this host a default route. */
+  #ignoreRouterAdvertisements(device: string): void {
+    const { netns } = this.#options;
+    const set = () => trySetDeviceSysctl(`ipv6/conf/${device}/accept_ra`, "0");
+    if (netns === undefined) set();
+    else inNamespace("net", netns, set);
   }
 
   async syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
     const { ip, config } = this.#options;
     const errors: string[] = [];
+    const skipped: string[] = [];
     const changes = await this.#syncDevices(errors);
     const peers = this.#familyDevices.map((entry) =>
-      peersOf(peerLeases, entry.family, "vxlan", errors),
+      peersOf(peerLeases, entry.family, "vxlan", skipped),
     );
     const direct = config.backend.directRouting
       ? await linksTo(
@@ -154,7 +171,7 @@ export class Vxlan implements Backend {
         )
       : new Map<string, string>();
     const desired = this.#familyDevices.map((entry, i) =>
-      this.#desiredEntries(entry, peers[i]!, direct, errors),
+      this.#desiredEntries(entry, peers[i]!, direct, skipped),
     );
     const names = this.#familyDevices.map((s) => s.device.name);
     const [routes, ...neighbors] = await ip.list("ip", [
@@ -193,29 +210,33 @@ export class Vxlan implements Backend {
     ] as const;
     for (const [program, commands] of steps)
       changes.push(...(await runCommands(ip, program, commands, errors)));
-    if (errors.length > 0) throw new Error(errors.join("; "));
+    throwSyncErrors(errors, skipped);
     return changes;
   }
 
   async stop(): Promise<void> {}
 
   async #syncDevices(errors: string[]): Promise<string[]> {
-    const { ip } = this.#options;
+    const { ip, staleNetworks = [] } = this.#options;
     const listed = await ip.list<ListedDevice>(
       "ip",
       this.#familyDevices.map((s) => `address show dev ${s.device.name}`),
     );
     const changes: string[] = [];
-    for (const [i, { family, device }] of this.#familyDevices.entries()) {
+    for (const [i, { family, range, device }] of this.#familyDevices.entries()) {
       const subnet = this.#ownLease && subnetOf(this.#ownLease, family);
       if (!subnet)
         throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
-      const { commands, recreateReason } = deviceChanges(device, subnet, listed[i]!.rows[0]);
+      const { commands, recreateReason } = deviceChanges(device, subnet, listed[i]!.rows[0], [
+        range.network,
+        ...staleNetworks,
+      ]);
       if (recreateReason !== undefined)
         changes.push(`recreated ${device.name} because its settings differed (${recreateReason})`);
       try {
         await ip.applyOrThrow("ip", commands);
         changes.push(...commands);
+        if (commands.length > 0) this.#ignoreRouterAdvertisements(device.name);
       } catch (error) {
         const { message } = error as Error;
         const advice = remedies.find(([why]) => why.test(message))?.[1];
@@ -233,12 +254,11 @@ export class Vxlan implements Backend {
     { family, device }: FamilyDevice,
     peers: readonly Peer[],
     direct: ReadonlyMap<string, string>,
-    errors: string[],
+    skipped: string[],
   ) {
     const routes: Route[] = [];
-    const vteps = new Map<string, Vtep>([
-      [device.mac, { gateway: "this host", mac: device.mac, host: device.local }],
-    ]);
+    const vteps: Vtep[] = [];
+    const hostByMac = new Map([[device.mac, device.local]]);
     for (const { subnet, host, data } of peers) {
       const link = direct.get(host);
       if (link !== undefined) {
@@ -246,18 +266,20 @@ export class Vxlan implements Backend {
         continue;
       }
       const mac = macOf(data);
-      const duplicate = mac === undefined ? undefined : vteps.get(mac);
+      const owner = mac === undefined ? undefined : hostByMac.get(mac);
+      // A host that has registered under a new name also has the lease of its old Node.
+      const duplicate = owner !== undefined && (owner !== host || mac === device.mac);
       if (mac === undefined || duplicate) {
-        errors.push(
-          `no route to ${formatNetwork(subnet)} at ${host}: ${duplicate ? `its VtepMAC ${mac} is also that of ${duplicate.host}` : "its lease has no VtepMAC"}`,
+        skipped.push(
+          `no route to ${formatNetwork(subnet)} at ${host}: ${duplicate ? `its VtepMAC ${mac} is also that of ${owner}` : "its lease has no VtepMAC"}`,
         );
         continue;
       }
       const gateway = formatAddress({ family, value: subnet.base });
-      vteps.set(mac, { gateway, mac, host });
+      hostByMac.set(mac, host);
+      vteps.push({ gateway, mac, host });
       routes.push({ subnet, via: gateway, dev: device.name, onlink: true });
     }
-    vteps.delete(device.mac);
-    return { routes, vteps: [...vteps.values()] };
+    return { routes, vteps };
   }
 }

@@ -1,5 +1,11 @@
 // Computes the address changes for a tunnel device.
-import { addressBits, formatAddress, type Network } from "../../api/rules/ip.ts";
+import {
+  addressBits,
+  contains,
+  formatAddress,
+  type Network,
+  parseAddress,
+} from "../../api/rules/ip.ts";
 
 /** The relevant fields of a row of `ip -json address show dev DEVICE`. */
 export interface ListedAddresses {
@@ -11,11 +17,13 @@ export interface ListedAddresses {
  * addresses of that IP family. The host uses this address as the source IP of its traffic to remote
  * pods.
  * @param found Undefined if the device is new.
+ * @param owned If given, addresses outside these networks are another program's, and stay.
  */
 export function addressChanges(
   device: string,
   subnet: Network,
   found: ListedAddresses | undefined,
+  owned?: readonly Network[],
 ): string[] {
   const { family } = subnet;
   const desired = formatAddress({ family, value: subnet.base });
@@ -28,6 +36,7 @@ export function addressChanges(
     a.local === desired && a.prefixlen === prefix;
   const commands = addresses
     .filter((a) => !isDesired(a))
+    .filter((a) => owned?.some((network) => contains(network, parseAddress(a.local)!)) ?? true)
     .map((a) => `address delete ${a.local}/${a.prefixlen} dev ${device}`);
   if (!addresses.some(isDesired))
     commands.push(

@@ -63,11 +63,13 @@ export interface DeviceChanges {
 /**
  * @param subnet the host's subnet; the device gets its first address
  * @param found the existing device, if any
+ * @param owned see `addressChanges`
  */
 export function deviceChanges(
   desired: Device,
   subnet: Network,
   found: ListedDevice | undefined,
+  owned?: readonly Network[],
 ): DeviceChanges {
   const recreateReason = found && incompatible(desired, found);
   const reusable = recreateReason === undefined ? found : undefined;
@@ -78,7 +80,7 @@ export function deviceChanges(
     commands.push(`link set ${desired.name} address ${desired.mac}`);
   if (reusable && reusable.mtu !== desired.mtu)
     commands.push(`link set ${desired.name} mtu ${desired.mtu}`);
-  commands.push(...addressChanges(desired.name, subnet, reusable));
+  commands.push(...addressChanges(desired.name, subnet, reusable, owned));
   if (!reusable?.flags.includes("UP")) commands.push(`link set ${desired.name} up`);
   return { commands, ...(recreateReason === undefined ? {} : { recreateReason }) };
 }

@@ -73,3 +73,21 @@ test("an installed flannel plugin takes precedence", async () => {
   expect((await add()).ips).toMatchObject([{ address: "10.5.7.9/24" }]);
   expect(calls).toEqual([]);
 });
+
+test("FLANNEL_NETWORK can list several networks, and a missing variable is an error", async () => {
+  const { subnetFile, calls, add } = setUp({});
+  const lines = "FLANNEL_NETWORK=10.5.0.0/16,10.6.0.0/16\nFLANNEL_SUBNET=10.5.7.1/24\n";
+  writeFileSync(subnetFile, lines);
+  await expect(add()).rejects.toThrow("is missing FLANNEL_MTU, FLANNEL_IPMASQ");
+  writeFileSync(subnetFile, `${lines}FLANNEL_MTU=1450\nFLANNEL_IPMASQ=true\n`);
+  await add();
+  expect(calls[0]!.config.ipam!.routes).toEqual([{ dst: "10.5.0.0/16" }, { dst: "10.6.0.0/16" }]);
+});
+
+test("DEL succeeds although a power cut has emptied the record of ADD", async () => {
+  const { dataDir, add, del } = setUp({});
+  await add();
+  writeFileSync(join(dataDir, "c"), "");
+  await del();
+  expect(readdirSync(dataDir)).toEqual([]);
+});

@@ -2,10 +2,15 @@
 // configures another plugin, by default `bridge`, with the subnet that Flannel has leased.
 import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { formatNetwork } from "../../api/rules/ip.ts";
+import { formatNetwork, type Network } from "../../api/rules/ip.ts";
 import type { CniPlugin, CniResult } from "../../network/cni.ts";
-import { readSubnetFile, type SubnetFile } from "../../network/flannel-subnet-file.ts";
-import { readJson, writeAtomic } from "../../platform/files.ts";
+import {
+  readPodNetworks,
+  readSubnetFile,
+  type SubnetFile,
+} from "../../network/flannel-subnet-file.ts";
+import { readText, writeAtomic } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
 
 interface FlannelPlugin extends CniPlugin {
   subnetFile?: string;
@@ -19,15 +24,21 @@ const DATA_DIR = "/var/lib/cni/flannel";
 const defaultRoutes = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
 
 /** The configuration of the plugin that does the work. */
-function delegateOf(plugin: FlannelPlugin, leased: SubnetFile): CniPlugin {
+function delegateOf(
+  plugin: FlannelPlugin,
+  leased: SubnetFile,
+  networks: readonly Network[],
+): CniPlugin {
   const given = plugin.delegate ?? {};
+  if ("type" in given && typeof given.type !== "string")
+    throw new Error("'delegate' dictionary, if present, must have (string) 'type' field");
   for (const field of ["name", "ipam"])
     if (field in given)
       throw new Error(
         `'delegate' dictionary must not have '${field}' field, it'll be set by flannel`,
       );
   const subnets = [leased.subnet, leased.ipv6Subnet].filter((subnet) => subnet !== undefined);
-  const networks = [leased.network, leased.ipv6Network].filter((network) => network !== undefined);
+
   const routes = [
     ...((plugin.ipam?.routes ?? []) as { dst?: string }[]),
     ...networks.map((network) => ({ dst: formatNetwork(network) })),
@@ -59,6 +70,17 @@ function delegateOf(plugin: FlannelPlugin, leased: SubnetFile): CniPlugin {
   return delegate;
 }
 
+/** A power cut can tear a record of upstream's plugin, which must not keep its pod from ending. */
+function readDelegate(record: string): CniPlugin | undefined {
+  const text = readText(record);
+  try {
+    return text === undefined ? undefined : (JSON.parse(text) as CniPlugin);
+  } catch (err) {
+    logger("cni").warn("Ignoring a corrupt record of the flannel plugin", { file: record, err });
+    return undefined;
+  }
+}
+
 /** @param invoke runs the same command with the delegate */
 export async function invokeFlannel(
   command: "ADD" | "DEL",
@@ -70,7 +92,7 @@ export async function invokeFlannel(
   const record = join(dataDir, containerId);
   if (command === "DEL") {
     // After a reboot, the subnet file may be missing or have another subnet.
-    const delegate = readJson<CniPlugin>(record);
+    const delegate = readDelegate(record);
     if (delegate) await invoke(delegate);
     rmSync(record, { force: true });
     return undefined;
@@ -80,7 +102,17 @@ export async function invokeFlannel(
     throw new Error(
       `plugin type="flannel" failed (add): no subnet in ${subnetFile}; is Flannel running?`,
     );
-  const delegate = delegateOf(plugin, leased);
+  const networks = readPodNetworks(subnetFile);
+  const missing = [
+    ...(networks.length === 0 ? ["FLANNEL_NETWORK", "FLANNEL_IPV6_NETWORK"] : []),
+    ...(leased.mtu === undefined ? ["FLANNEL_MTU"] : []),
+    ...(leased.ipMasq === undefined ? ["FLANNEL_IPMASQ"] : []),
+  ];
+  if (missing.length > 0)
+    throw new Error(
+      `plugin type="flannel" failed (add): ${subnetFile} is missing ${missing.join(", ")}`,
+    );
+  const delegate = delegateOf(plugin, leased, networks);
   mkdirSync(dirname(record), { recursive: true, mode: 0o700 });
   writeAtomic(record, JSON.stringify(delegate), 0o600);
   return invoke(delegate);
