@@ -5,7 +5,7 @@ import { pingStore } from "../../client/etcd/ping.ts";
 import type { StoreMember } from "../../client/etcd/store-client.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
-import { nodes, pods } from "../../client/resources.ts";
+import { networkPolicies, nodes, pods } from "../../client/resources.ts";
 import { conflictProblems } from "../health/conflicts.ts";
 import { runDirProblems } from "../health/data-dir.ts";
 import { type HealthReport, observe } from "../health/examine.ts";
@@ -111,6 +111,16 @@ async function rowOf(
   return { ...row, address: store.members?.find(({ name }) => name === row.node)?.role ?? "" };
 }
 
+async function policyProblems(api: HttpTransport): Promise<Problem[]> {
+  const { items } = await api.list(networkPolicies, fromCache);
+  if (items.length === 0) return [];
+  const found = problem(
+    "NetworkPoliciesNotEnforced",
+    "the cluster has network policies, which Flannel does not enforce",
+  );
+  return [{ ...found, remedy: "do not rely on them, or run Calico in place of Flannel" }];
+}
+
 /** @param isQuick leaves out the checks that cost too much for the console to repeat */
 export async function localStatus(
   local: LocalCluster,
@@ -130,6 +140,7 @@ export async function localStatus(
       const { items: allPods } = await api.list<core.Pod>(pods, fromCache);
       registered = nodeRows(allNodes, allPods);
       problems.push(...nodeProblems(allNodes, allPods));
+      if (cluster.network?.name !== "calico") problems.push(...(await policyProblems(api)));
     }
   } catch (error) {
     problems.push(problem("ComponentUnhealthy", "kube-apiserver", (error as Error).message));

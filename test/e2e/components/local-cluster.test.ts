@@ -25,6 +25,8 @@ test("the console's verdict and componentstatuses name the components that have 
       terminal kubectl --kubeconfig $KUBECONFIG proxy --port=8001; started --port=8001; PROXY=$!
       retry prints '"ready":true' health
       prints '^scheduler +Healthy' kubectl get componentstatuses
+      echo '{"apiVersion":"networking.k8s.io/v1","kind":"NetworkPolicy","metadata":{"name":"deny"},"spec":{}}' | kubectl create -f -
+      retry prints 'NetworkPoliciesNotEnforced.*which Flannel does not enforce' health
       stop scheduler INT; stop flannel INT
       prints '"ready":false.*kube-scheduler is not healthy.*flannel on vm is not healthy' health
       prints '^scheduler +Unhealthy +not running' kubectl get componentstatuses
