@@ -3,13 +3,14 @@
 
 import { getUint32 } from "../platform/big-endian.ts";
 import { LruCache } from "../platform/lru-cache.ts";
+import { withoutOpt } from "./forwarded-reply.ts";
 import { type CacheConfig, isInZones } from "./model/config.ts";
-import { Rcode, RecordType, type ScannedRecord, scanResponse, withoutOpt } from "./wire.ts";
+import { putU32, Rcode, RecordType, type ScannedRecord, scanResponse } from "./wire.ts";
 
 export interface CacheEntry {
   /** The response, without OPT. */
   message: Uint8Array;
-  /** The offset and original value of each record's TTL. */
+  /** The offset of each record's TTL, and its value at `storedAt`. */
   ttls: readonly (readonly [at: number, ttl: number])[];
   negative: boolean;
   storedAt: number;
@@ -100,15 +101,23 @@ export class AnswerCache {
     const hasAnswer = records.some((r) => r.section === "answer");
     const failed = rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN;
     const negative = !hasAnswer || rcode === Rcode.NXDOMAIN;
-    const ttls = records.map(
+    const ownTtls = records.map(
       (r) => [r.ttlOffset, getUint32(message, r.ttlOffset) & 0x7fffffff] as const,
     );
     const { success, denial, servfailTtl, stale } = this.#config;
     const { ttl, min, capacity, except } = negative ? denial : success;
-    const responseTtl = negative ? negativeTtl(message, records, ttl) : minTtl(ttls, ttl);
+    const shortest = minTtl(ownTtls, ttl);
+    const responseTtl = negative ? negativeTtl(message, records, shortest) : shortest;
+    // REFUSED may depend on the moment, as with a rate limit, and says nothing about the name.
+    const failureTtl = rcode === Rcode.SERVFAIL || rcode === Rcode.NOTIMP ? servfailTtl : 0;
     const seconds = failed
-      ? servfailTtl
+      ? failureTtl
       : Math.min(ttl, responseTtl === undefined ? 0 : Math.max(min, responseTtl));
+    // Clients keep the records for as long as the cache does. Without a cache, they are unchanged.
+    const ttls =
+      ttl > 0 && responseTtl !== undefined
+        ? ownTtls.map(([at]) => [at, seconds] as const)
+        : ownTtls;
     const entry: CacheEntry = {
       message,
       ttls,
@@ -153,4 +162,14 @@ export function ttlsAt(entry: CacheEntry, now: number): [at: number, ttl: number
   // of 0.
   const stale = now >= entry.expiresAt && entry.expiresAt > entry.storedAt;
   return entry.ttls.map(([at, ttl]) => [at, stale ? entry.staleTtl : Math.max(0, ttl - elapsed)]);
+}
+
+/** Lowers the TTLs of one of the server's own responses, in place, to the cache's maximum. */
+export function capTtls(response: Uint8Array, { success, denial }: CacheConfig): void {
+  const { records, rcode } = scanResponse(response);
+  const isPositive = rcode === Rcode.NOERROR && records[0]?.section === "answer";
+  const { ttl } = isPositive ? success : denial;
+  for (const { type, ttlOffset } of records)
+    if (ttl > 0 && type !== RecordType.OPT && getUint32(response, ttlOffset) > ttl)
+      putU32(response, ttlOffset, ttl);
 }

@@ -151,6 +151,11 @@ test("a changed Corefile is reloaded, unless it is invalid", async () => {
   expect(await resolvesTo("192.0.2.1")()).toBe(true);
   writeFileSync(join(directory, "Corefile"), `${hosts("192.0.2.2")}\n# longer`);
   await until("the new address", resolvesTo("192.0.2.2"));
+  writeFileSync(join(directory, "a.conf"), hosts("192.0.2.3"));
+  writeFileSync(join(directory, "Corefile"), "import *.conf");
+  await until("the imported address", resolvesTo("192.0.2.3"));
+  writeFileSync(join(directory, "a.conf"), hosts("192.0.2.4"));
+  await until("the change of the imported file", resolvesTo("192.0.2.4"));
   await server!.stop();
   await expect(start(". {\n nothing\n}")).rejects.toThrow(
     'line 2: plugin "nothing" is not supported',
@@ -206,6 +211,10 @@ test("records follow a pod's IP, and a slice that leaves its Service", async () 
   await becomes("10-0-0-1.default.pod", "NOERROR");
   await api.delete(pod);
   await becomes("10-0-0-1.default.pod", "NXDOMAIN");
+  await api.create(pod, { metadata: { name: "p" }, status: { podIPs: [{ ip: "10.0.0.1" }] } });
+  await becomes("10-0-0-1.default.pod", "NOERROR");
+  await api.patch({ ...pod, subresource: "status" }, "merge", { status: { phase: "Succeeded" } });
+  await becomes("10-0-0-1.default.pod", "NXDOMAIN");
   await becomes("10-0-0-1.web.default.svc", "NOERROR");
   await resource(api, endpointSlices, "default").patch("web-1", "merge", {
     metadata: { labels: null },
@@ -234,4 +243,20 @@ test("with lameduck, the server answers while it stops", async () => {
   expect(server!.notReady()).toBe("stopped");
   expect((await sendQuery(port, "web.default.svc.cluster.local", "A")).rcode).toBe("NOERROR");
   await stopped;
+});
+
+test("force_tcp applies to the servers of a resolv.conf", async () => {
+  const [upstream] = upstreams as [FakeUpstream];
+  const file = join(directory, "resolv.conf");
+  writeFileSync(file, `nameserver 127.0.0.1:${upstream.port}\n`);
+  const port = await start(`. {\n forward . ${file} {\n force_tcp\n }\n}`);
+  await sendQuery(port, "a.test", "A");
+  expect(upstream.queries).toEqual(["tcp a.test A"]);
+});
+
+test("a question with a compression pointer is malformed", async () => {
+  const port = await start(". {\n kubernetes cluster.local\n}");
+  const header = [0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
+  const raw = Uint8Array.of(...header, 0xc0, 18, 0, 1, 0, 1, 1, 97, 0);
+  expect((await sendQuery(port, "", "A", { raw })).rcode).toBe("FORMERR");
 });

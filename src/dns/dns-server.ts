@@ -21,8 +21,8 @@ import { type Logger, logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import {
   type Configuration,
+  DiskCorefile,
   defaultConfiguration,
-  loadCorefile,
   loadFromConfigMap,
 } from "./configuration.ts";
 import type { Locate } from "./files.ts";
@@ -31,7 +31,7 @@ import { Handler } from "./handler.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
 import { Metrics } from "./metrics.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
-import { RELOAD_INTERVAL, ReloadingFile } from "./reloading-file.ts";
+import { RELOAD_INTERVAL } from "./reloading-file.ts";
 import { newServerBlock } from "./server-block.ts";
 import { type DnsSettings, dnsOptions } from "./settings.ts";
 import { Zone } from "./zone.ts";
@@ -76,6 +76,9 @@ const SYNC_WAIT = 3000;
 /** The ConfigMap with which k3s and AKS extend their Corefile. */
 const CUSTOM_CONFIG_MAP = "coredns-custom";
 const CUSTOM_IGNORED = `the ConfigMap ${CUSTOM_CONFIG_MAP} has no effect in kubun: move its entries into the Corefile of the ConfigMap coredns`;
+
+/** A pod in one of these keeps in its status an IP that another pod may have by now. */
+const ENDED_PHASES: readonly unknown[] = ["Succeeded", "Failed", "Unknown"];
 
 const hasEntries = ({ data = {} }: coreV1.ConfigMap): boolean => Object.keys(data).length > 0;
 
@@ -200,16 +203,11 @@ export class DnsServer implements Component {
   async #configure(): Promise<void> {
     const { corefile, domain } = this.#options;
     if (!corefile || !("path" in corefile)) return await this.#apply(this.#defaultConfiguration);
-    const { path, locate } = corefile;
-    const file = new ReloadingFile(locate?.(path) ?? path);
-    let lastText = file.text(Date.now());
-    await this.#apply(loadCorefile(path, domain, locate));
+    const file = new DiskCorefile(corefile.path, domain, corefile.locate);
+    await this.#apply(file.load());
     if (this.#stopped) return;
     this.#reloadTimer = setInterval(() => {
-      const text = file.text(Date.now());
-      if (text === lastText) return;
-      lastText = text;
-      void this.#reload(() => loadCorefile(path, domain, locate));
+      if (file.hasChanged()) void this.#reload(() => file.load());
     }, RELOAD_INTERVAL);
     this.#reloadTimer.unref?.();
   }
@@ -333,6 +331,7 @@ export class DnsServer implements Component {
     if (this.#podsSynced) return this.#podsSynced;
     const informer = this.#informers.for(pods);
     const count = (pod: coreV1.Pod, by: 1 | -1) => {
+      if (ENDED_PHASES.includes(pod.status?.phase)) return;
       for (const { ip } of pod.status?.podIPs ?? [])
         if (ip) this.#zone.adjustPodIpCount(pod.metadata.namespace!, ip, by);
     };

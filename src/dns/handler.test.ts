@@ -102,12 +102,10 @@ test.each([
   [`${reverseV6} PTR`, `web.${SVC}`],
   [`${reverseV6} ANY`, `web.${SVC}`],
   [`${reverseV6} A`, ""],
-  ...[
-    `0.${reverseV6}`,
-    reverseV6.replace("1", "1x"),
-    reverseV6.replace("ip6", "ip7"),
-    "x.in-addr.arpa",
-  ].map((name) => [`${name} PTR`, "NXDOMAIN"]),
+  ...[`0.${reverseV6}`, reverseV6.replace("1", "1x"), "x.in-addr.arpa"].map((name) => [
+    `${name} PTR`,
+    "NXDOMAIN",
+  ]),
 ])("%s is answered with %p", async (question, answer) => {
   expect(await serve().ask(question)).toBe(answer);
 });
@@ -235,4 +233,15 @@ test("an address keeps its PTR record when another Service with it is deleted", 
   expect(await ask(`${reverseV6} PTR`)).toBe(`web.${SVC}`);
   expect((await respond(`${reverseV6} PTR`)).authorities).toEqual([]);
   expect((await respond(reverseV6)).authorities).toMatchObject([{ type: "SOA" }]);
+});
+
+test("the first log directive with the name's zone decides, and an empty answer is a denial", async () => {
+  const { ask, logged } = serve("kubernetes;log cluster.local {;class denial;};log other.test");
+  for (const question of [`web.${SVC} A`, `web.${SVC} TXT`, "a.other.test A"]) await ask(question);
+  expect(logged).toEqual(["NOERROR", "SERVFAIL"]);
+});
+
+test("dns-version has the TTL of the specification", () => {
+  const zone = new Zone({ domain, ttl: 5, pods: "disabled" });
+  expect(zone.lookup(`dns-version.${domain}`, 16).answers[0]!.ttl).toBe(28_800);
 });

@@ -1,10 +1,13 @@
 // Turns a query into a response: selects the server block by zone, and runs its plugins in
 // CoreDNS's order.
+
 import { type Logger, logger } from "../platform/log.ts";
-import { ttlsAt } from "./cache.ts";
+import { capTtls, ttlsAt } from "./cache.ts";
+import { encodeForwardedReply } from "./forwarded-reply.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Answer } from "./model/answer.ts";
 import { type AnswerClass, isInZones } from "./model/config.ts";
+import { shuffled } from "./model/shuffle.ts";
 import { typeText } from "./model/types.ts";
 import { type RewrittenQuery, rewrite } from "./rewrite.ts";
 import type { ServerBlock } from "./server-block.ts";
@@ -13,7 +16,6 @@ import { unpack } from "./unpack.ts";
 import {
   CLASS_IN,
   encodeError,
-  encodeForwardedReply,
   encodeQuestion,
   encodeReply,
   parseQuery,
@@ -21,7 +23,10 @@ import {
   Rcode,
   RecordType,
   type Reply,
+  type ResourceRecord,
   rcodeName,
+  recordTypeOf,
+  scanResponse,
   WireError,
 } from "./wire.ts";
 import type { Zone } from "./zone.ts";
@@ -31,7 +36,7 @@ type PendingAnswer = Answer | Promise<Answer>;
 /** Caps the UDP payload size that a client advertises. */
 const MAX_UDP_SIZE = 4096;
 const MAX_MESSAGE_SIZE = 65_535;
-/** The maximum number of round-robin orders of an address set. */
+/** A larger set of addresses is shuffled for each query, and not cached in each of its orders. */
 const MAX_ROTATIONS = 16;
 const MAX_CNAME_CHAIN = 8;
 
@@ -40,6 +45,13 @@ const udpLimit = (query: Query) => Math.min(MAX_UDP_SIZE, query.edns?.size ?? 51
 const isValidName = (name: string) =>
   name.length < 254 &&
   (name === "" || name.split(".").every((label) => label.length > 0 && label.length < 64));
+
+function classOf({ rcode, bytes }: Answer): AnswerClass {
+  if (rcode === Rcode.NXDOMAIN) return "denial";
+  if (rcode !== Rcode.NOERROR) return "error";
+  const [first] = scanResponse(bytes).records;
+  return first?.section === "authority" && first.type === RecordType.SOA ? "denial" : "success";
+}
 
 const andThen = (answer: PendingAnswer, then: (a: Answer) => Answer): PendingAnswer =>
   answer instanceof Promise ? answer.then(then) : then(answer);
@@ -108,10 +120,15 @@ export class Handler {
   }
 
   #serveBlock(block: ServerBlock, query: Query, limit: number, from: string): PendingAnswer {
-    const answer = this.#resolveWithRewrites(block, query, limit, 0);
-    return block.log && isInZones(query.name, block.log.zones)
-      ? andThen(answer, (a) => this.#logQuery(query, a, block.log!.classes, from))
-      : answer;
+    const { ttlLimits, logs } = block;
+    let answer = this.#resolveWithRewrites(block, query, limit, 0);
+    if (ttlLimits)
+      answer = andThen(answer, (a) => {
+        for (const bytes of [a.bytes, ...(a.rotations ?? [])]) capTtls(bytes, ttlLimits);
+        return a;
+      });
+    const log = logs?.find(({ zones }) => isInZones(query.name, zones));
+    return log ? andThen(answer, (a) => this.#logQuery(query, a, log.classes, from)) : answer;
   }
 
   /** The block with the most specific zone that the name is in. */
@@ -129,23 +146,19 @@ export class Handler {
   /** Logs the query, and makes the response uncacheable so that repeats are logged too. */
   #logQuery(
     query: Query,
-    { generation: _, rotations, ...answer }: Answer,
+    { generation: _, ...answer }: Answer,
     classes: readonly AnswerClass[],
     from: string,
   ): Answer {
     const { rcode } = answer;
-    const kind: AnswerClass =
-      rcode === Rcode.NXDOMAIN ? "denial" : rcode === Rcode.NOERROR ? "success" : "error";
-    if (classes.includes("all") || classes.includes(kind))
+    if (classes.includes("all") || classes.includes(classOf(answer)))
       this.#log.info("Answered DNS query", {
         client: from,
         type: typeText(query.type),
         name: `${query.name}.`,
         rcode: rcodeName(rcode),
       });
-    return rotations
-      ? { ...answer, bytes: rotations[Math.floor(Math.random() * rotations.length)]! }
-      : answer;
+    return answer;
   }
 
   #errorResponse(query: Query, limit: number, rcode: number): Answer {
@@ -155,19 +168,25 @@ export class Handler {
 
   #reply(query: Query, reply: Reply, limit: number, generation?: number): Answer {
     const cacheable = generation === undefined ? {} : { generation };
-    const bytes = encodeReply(query, reply, limit);
-    const { answers } = reply;
-    const canRotate =
-      answers.length > 1 && (query.type === RecordType.A || query.type === RecordType.AAAA);
-    if (!canRotate) return { bytes, rcode: reply.rcode, type: query.type, ...cacheable };
-    const rotations = Array.from({ length: Math.min(MAX_ROTATIONS, answers.length) }, (_, i) =>
+    const { rcode, answers } = reply;
+    const { type } = query;
+    const isAddress = ({ data }: ResourceRecord): boolean =>
+      "address" in data && recordTypeOf(data) === type;
+    const addresses = shuffled(answers.filter(isAddress));
+    if (addresses.length < 2)
+      return { bytes: encodeReply(query, reply, limit), rcode, type, ...cacheable };
+    // Clients expect a CNAME before the addresses of its target.
+    const others = answers.filter((record) => !isAddress(record));
+    const rotation = (i: number): Uint8Array =>
       encodeReply(
         query,
-        { ...reply, answers: [...answers.slice(i), ...answers.slice(0, i)] },
+        { ...reply, answers: [...others, ...addresses.slice(i), ...addresses.slice(0, i)] },
         limit,
-      ),
-    );
-    return { bytes, rcode: reply.rcode, type: query.type, rotations, ...cacheable };
+      );
+    if (generation === undefined || addresses.length > MAX_ROTATIONS)
+      return { bytes: rotation(0), rcode, type };
+    const rotations = addresses.map((_, i) => rotation(i));
+    return { bytes: rotations[0]!, rcode, type, rotations, generation };
   }
 
   #resolveWithRewrites(
@@ -181,7 +200,7 @@ export class Handler {
     if (!rewritten) return this.#runPlugins(block, query, limit, depth);
     if (!isValidName(rewritten.name)) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
     return andThen(
-      this.#runPlugins(block, internalQuery(rewritten), MAX_MESSAGE_SIZE, depth),
+      this.#runPlugins(block, internalQuery(rewritten, query), MAX_MESSAGE_SIZE, depth),
       (answer) => this.#revertRewrite(query, rewritten, answer, limit),
     );
   }
@@ -221,7 +240,7 @@ export class Handler {
 
   #isClusterName({ kubernetes }: ServerBlock, name: string): boolean {
     if (!kubernetes) return false;
-    const isReverse = kubernetes.reverse && name.endsWith(".arpa");
+    const isReverse = isInZones(name, kubernetes.reverseZones);
     return isReverse || this.#zone.isAuthoritativeFor(name) || name.endsWith(".localhost");
   }
 
@@ -283,7 +302,7 @@ export class Handler {
     limit: number,
     depth: number,
   ): PendingAnswer | undefined {
-    const { reverse, fallthrough } = kubernetes!;
+    const { reverseZones, fallthrough } = kubernetes!;
     const zone = this.#zone;
     const { name, type } = query;
     if (zone.isAuthoritativeFor(name)) {
@@ -296,12 +315,11 @@ export class Handler {
     }
     const local = zone.lookupLocalhost(name, type);
     if (local) return this.#reply(query, local, limit, zone.generation);
-    if (!reverse || !name.endsWith(".arpa")) return undefined;
-    const reply = zone.reverse(name, type);
-    if (reply) return this.#reply(query, reply, limit, zone.generation);
-    return isInZones(name, fallthrough)
-      ? undefined
-      : this.#errorResponse(query, limit, Rcode.NXDOMAIN);
+    const origin = reverseZones.find((each) => isInZones(name, [each]));
+    if (origin === undefined) return undefined;
+    const reply = zone.reverse(name, type, origin);
+    if (reply.rcode === Rcode.NXDOMAIN && isInZones(name, fallthrough)) return undefined;
+    return this.#reply(query, reply, limit, zone.generation);
   }
 
   /** Follows a CNAME, and appends the target's addresses. */
@@ -317,7 +335,7 @@ export class Handler {
       block && depth < MAX_CNAME_CHAIN
         ? await this.#resolveWithRewrites(
             block,
-            internalQuery({ name: target, type: query.type }),
+            internalQuery({ name: target, type: query.type }, query),
             MAX_MESSAGE_SIZE,
             depth + 1,
           )
@@ -325,7 +343,7 @@ export class Handler {
     if (found.rcode !== Rcode.NOERROR && found.rcode !== Rcode.NXDOMAIN)
       return this.#errorResponse(query, limit, found.rcode);
     const answers = [...reply.answers, ...unpack(found.bytes).answers];
-    return this.#reply(query, { ...reply, authoritative: false, answers }, limit);
+    return this.#reply(query, { ...reply, answers }, limit);
   }
 
   #forward(forwarder: Forwarder, query: Query, limit: number): Promise<Answer> {
@@ -348,15 +366,10 @@ export class Handler {
   }
 }
 
-/** Builds a query for a lookup within this server. */
-const internalQuery = ({ name, type }: { name: string; type: number }): Query => ({
-  id: 0,
+/** Builds a query for a lookup within this server, with the flags of the client's. */
+const internalQuery = ({ name, type }: { name: string; type: number }, original: Query): Query => ({
+  ...original,
   name,
   type,
-  class: CLASS_IN,
-  opcode: 0,
-  recursionDesired: true,
-  checkingDisabled: false,
   question: encodeQuestion(name, type),
-  edns: undefined,
 });

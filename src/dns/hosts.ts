@@ -48,8 +48,10 @@ export class Hosts {
       answers: answers.map((data) => ({ name, ttl, data })),
     });
     if (type === RecordType.PTR) {
-      const names = reverse ? this.#names.names.get(reverseKeyFromName(name) ?? "") : undefined;
-      return names && reply(names.map((target) => ({ type: "PTR", target })));
+      const names = this.#names.names.get(reverseKeyFromName(name) ?? "") ?? [];
+      const targets = names.filter((target) => isInZones(target, zones));
+      if (!reverse || targets.length === 0) return undefined;
+      return reply(targets.map((target) => ({ type: "PTR", target })));
     }
     if (!isInZones(name, zones)) return undefined;
     const addresses = this.#names.addresses.get(name);
@@ -71,6 +73,6 @@ export class Hosts {
     const text = this.#read();
     if (text === this.#text) return;
     this.#text = text;
-    this.#names = parseHosts([...this.#config.inlineEntries, text].join("\n"));
+    this.#names = parseHosts([text, ...this.#config.inlineEntries].join("\n"));
   }
 }

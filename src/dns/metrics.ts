@@ -1,10 +1,12 @@
 // The DNS server's metrics, under CoreDNS's names.
+
 import { staleCacheMetric } from "../client/stale-cache-metric.ts";
 import { bucketOf, exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 import { processMetrics } from "../platform/process-metrics.ts";
 import type { Answer } from "./model/answer.ts";
 import { countAnswer, drainCounts, isIPv6Client, newCounts } from "./model/counts.ts";
-import { RecordType, rcodeName, typeName } from "./wire.ts";
+import { typeText } from "./model/types.ts";
+import { RecordType, rcodeName } from "./wire.ts";
 
 const SERVER = "dns://:53";
 
@@ -16,6 +18,16 @@ const MAX_SERIES = 4096;
 const sizeBounds = [
   0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000,
 ];
+/** Any other type is counted as "other", which limits the number of series. */
+const countedTypes = new Set(
+  "A AAAA ANY AXFR CNAME DNSKEY DS HINFO HTTPS IXFR MX NS NSEC NSEC3 PTR RRSIG SOA SRV TXT".split(
+    " ",
+  ),
+);
+
+const typeName = (type: number): string =>
+  countedTypes.has(typeText(type)) ? typeText(type) : "other";
+
 /** Bytes of an OPT record without options. */
 const OPT_RECORD_SIZE = 11;
 

@@ -1,4 +1,5 @@
 // The rewrite plugin: rewrites a query's name or type, and reverts that in the response.
+import { findSubmatch } from "../platform/go-regex.ts";
 import type { NameMatch, RewriteRule } from "./model/config.ts";
 import type { RecordData, ResourceRecord } from "./wire.ts";
 
@@ -12,12 +13,12 @@ export interface RewrittenQuery {
 type Change = (record: ResourceRecord) => ResourceRecord;
 
 /** Replaces "{1}", "{2}", … with the capture groups. */
-const expandGroups = (to: string, groups: RegExpExecArray) =>
+const expandGroups = (to: string, groups: readonly string[]) =>
   to.replace(/\{(\d+)\}/g, (all, n) => groups[Number(n)] ?? all);
 
 function replaceName(match: NameMatch, to: string, name: string): string | undefined {
   if (match.kind === "regex") {
-    const groups = match.pattern.exec(name);
+    const groups = findSubmatch(match.pattern, name);
     return groups ? expandGroups(to, groups) : undefined;
   }
   const { kind, text } = match;
@@ -90,7 +91,7 @@ export function rewrite(
         }
         for (const { field, pattern, to } of rule.answers) {
           const change = (text: string) => {
-            const groups = pattern.exec(text);
+            const groups = findSubmatch(pattern, text);
             return groups ? expandGroups(to, groups) : text;
           };
           changes.push(field === "name" ? rewriteName(change) : rewriteValue(change));

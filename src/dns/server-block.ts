@@ -3,7 +3,12 @@ import type { Logger } from "../platform/log.ts";
 import { Forwarder } from "./forwarder.ts";
 import { Hosts } from "./hosts.ts";
 import type { Metrics } from "./metrics.ts";
-import { type ForwardConfig, isInZones, type ServerConfig } from "./model/config.ts";
+import {
+  type CacheConfig,
+  type ForwardConfig,
+  isInZones,
+  type ServerConfig,
+} from "./model/config.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 
 export interface BlockContext {
@@ -18,8 +23,10 @@ export interface BlockContext {
 }
 
 export interface ServerBlock
-  extends Pick<ServerConfig, "zones" | "log" | "rewrites" | "templates" | "kubernetes"> {
+  extends Pick<ServerConfig, "zones" | "logs" | "rewrites" | "templates" | "kubernetes"> {
   hosts: Hosts | undefined;
+  /** Set if the server's own records may have a longer TTL than this cache allows. */
+  ttlLimits: CacheConfig | undefined;
   /** The forwarder for a name, if any. */
   forwarder(name: string): Forwarder | undefined;
   forwarders: readonly Forwarder[];
@@ -38,14 +45,18 @@ function upstreamsOf(
   let merged: readonly UpstreamAddress[] = [];
   return (now) => {
     const next = sources.map((source) => ("file" in source ? servers(source.file, now) : source));
-    if (next.length !== parts.length || next.some((part, i) => part !== parts[i]))
-      [parts, merged] = [next, next.flat()];
+    if (next.length !== parts.length || next.some((part, i) => part !== parts[i])) {
+      parts = next;
+      merged = next.flatMap((part, i) =>
+        to[i]!.tcp ? part.map((upstream) => ({ ...upstream, tcp: true })) : part,
+      );
+    }
     return merged;
   };
 }
 
 export function newServerBlock(config: ServerConfig, context: BlockContext): ServerBlock {
-  const { zones, log, rewrites, templates, kubernetes, cache } = config;
+  const { zones, logs, rewrites, templates, kubernetes, cache } = config;
   const forwards = config.forwards.map((forward) => ({
     ...forward,
     forwarder: new Forwarder({
@@ -59,9 +70,14 @@ export function newServerBlock(config: ServerConfig, context: BlockContext): Ser
     }),
   }));
   const { file } = config.hosts ?? {};
+  const hasOwnTtls =
+    Boolean(config.hosts || templates) ||
+    rewrites.length > 0 ||
+    (kubernetes && kubernetes.ttl > Math.min(cache.success.ttl, cache.denial.ttl));
   return {
     zones,
-    ...(log ? { log } : {}),
+    ...(logs ? { logs } : {}),
+    ttlLimits: hasOwnTtls ? cache : undefined,
     rewrites,
     ...(templates ? { templates } : {}),
     ...(kubernetes ? { kubernetes } : {}),
@@ -69,7 +85,7 @@ export function newServerBlock(config: ServerConfig, context: BlockContext): Ser
       config.hosts && new Hosts(config.hosts, () => (file === undefined ? "" : context.text(file))),
     forwarder: (name) =>
       forwards.find(
-        (f) => isInZones(name, [f.zone]) && (name === f.zone || !isInZones(name, f.except)),
+        (f) => isInZones(name, f.zones) && (f.zones.includes(name) || !isInZones(name, f.except)),
       )?.forwarder,
     forwarders: forwards.map((f) => f.forwarder),
   };

@@ -1,4 +1,5 @@
 // CoreDNS's template plugin: makes records from the query.
+import { findSubmatch } from "../platform/go-regex.ts";
 import { isInZones, type RecordTemplate, type TemplateConfig } from "./model/config.ts";
 import { typeText } from "./model/types.ts";
 import { parseRecord } from "./record-text.ts";
@@ -9,12 +10,8 @@ const SERVER_FAILURE: Reply = { rcode: Rcode.SERVFAIL, authoritative: false, ans
 /** The fields that the first matching pattern gives to the templates. */
 function matchFields({ patterns }: TemplateConfig, fqdn: string): object | undefined {
   for (const pattern of patterns) {
-    const matcher = pattern.matcher(fqdn);
-    if (!matcher.find()) continue;
-    const groups = Array.from(
-      { length: pattern.groupCount() + 1 },
-      (_, i) => matcher.group(i) ?? "",
-    );
+    const groups = findSubmatch(pattern, fqdn);
+    if (!groups) continue;
     const named = Object.entries<number>(pattern.namedGroups()).map(([key, i]) => [key, groups[i]]);
     return {
       Regex: pattern.pattern(),

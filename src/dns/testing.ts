@@ -1,4 +1,5 @@
 // Test helpers: objects, a fake upstream server, and a client.
+
 import packet, { type Answer, type Packet, type RecordType } from "dns-packet";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
@@ -6,6 +7,7 @@ import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { freePort } from "../testing/ports.ts";
 import { DEADLINE } from "../testing/until.ts";
 import { withLengthPrefix } from "./frames.ts";
+import { skipName } from "./wire.ts";
 
 export function service(
   name: string,
@@ -51,7 +53,13 @@ export function slice(
 export class FakeUpstream {
   readonly answers = new Map<
     string,
-    { rcode?: string; answers?: Answer[]; authorities?: Answer[]; truncate?: boolean }
+    {
+      rcode?: string;
+      answers?: Answer[];
+      authorities?: Answer[];
+      truncate?: boolean;
+      isAuthentic?: boolean;
+    }
   >();
   /** The received queries, as "udp name TYPE". */
   readonly queries: string[] = [];
@@ -122,13 +130,14 @@ export class FakeUpstream {
     const found = this.answers.get(`${name} ${type}`) ?? { rcode: "NXDOMAIN" };
     const truncated = found.truncate && proto === "udp";
     const rcodes: Record<string, number> = { NXDOMAIN: 3, SERVFAIL: 2, REFUSED: 5 };
-    return packet.encode({
+    const response = packet.encode({
       type: "response",
       id: query.id,
       flags:
         packet.RECURSION_DESIRED |
         packet.RECURSION_AVAILABLE |
         (truncated ? packet.TRUNCATED_RESPONSE : 0) |
+        (found.isAuthentic ? packet.AUTHENTIC_DATA : 0) |
         (rcodes[found.rcode ?? ""] ?? 0),
       questions: query.questions,
       answers: truncated ? [] : (found.answers ?? []),
@@ -143,6 +152,9 @@ export class FakeUpstream {
         } as unknown as Answer,
       ],
     });
+    // dns-packet would turn a dot within a label into a separator.
+    message.copy(response, 12, 12, skipName(message, 12));
+    return response;
   }
 
   stop(): void {

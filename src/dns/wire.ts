@@ -33,17 +33,14 @@ export const CLASS_IN = 1;
 /** Bits of the header's flags. */
 const QR = 0x8000;
 const AA = 0x0400;
-const TC = 0x0200;
+export const TC = 0x0200;
 const RD = 0x0100;
 const RA = 0x0080;
+export const AD = 0x0020;
 const CD = 0x0010;
 
 export const rcodeName = (rcode: number) =>
   Object.entries(Rcode).find(([, v]) => v === rcode)?.[0] ?? String(rcode);
-const typeNames = new Map<number, string>(
-  Object.entries(RecordType).map(([name, type]) => [type, name]),
-);
-export const typeName = (type: number) => typeNames.get(type) ?? "other";
 
 /** A malformed message; `rcode` is the response code to send to the client. */
 export class WireError extends Error {
@@ -77,9 +74,17 @@ export function skipName(b: Uint8Array, at: number): number {
 }
 
 /**
- * Reads the name at `at`, in lower case and without the trailing dot. Bytes other than letters,
- * digits, - and _ are kept as Latin-1.
+ * Stands for a dot within a label, which must not pass for a separator: a client could have the
+ * response for such a name cached as that of another. Its low byte, which gets written, is a dot.
  */
+const DOT_IN_LABEL = 0x2e2e;
+
+function labelCharacter(byte: number): number {
+  if (byte === 0x2e) return DOT_IN_LABEL;
+  return byte >= 0x41 && byte <= 0x5a ? byte + 32 : byte;
+}
+
+/** Reads the name at `at` as Latin-1, with ASCII in lower case and without the trailing dot. */
 export function readName(b: Uint8Array, at: number): string {
   const labels: string[] = [];
   let jumps = 0;
@@ -95,7 +100,9 @@ export function readName(b: Uint8Array, at: number): string {
     if (length > 63 || at + 1 + length > b.length) throw new WireError("bad label");
     total += length + 1;
     if (total > 254) throw new WireError("name is too long");
-    labels.push(String.fromCharCode(...b.subarray(at + 1, at + 1 + length)).toLowerCase());
+    let label = "";
+    for (let i = at + 1; i <= at + length; i++) label += String.fromCharCode(labelCharacter(b[i]!));
+    labels.push(label);
     at += length + 1;
   }
 }
@@ -109,6 +116,8 @@ export interface Query {
   opcode: number;
   recursionDesired: boolean;
   checkingDisabled: boolean;
+  /** Whether the client wants the AD bit of the response (RFC 6840, section 5.8). */
+  wantsAuthenticData: boolean;
   /** The raw question section, so that the response preserves its case (DNS 0x20). */
   question: Uint8Array;
   /** The client's UDP payload size; undefined without EDNS. */
@@ -126,6 +135,10 @@ export function parseQuery(b: Uint8Array): Query {
   if (getUint16(b, 4) !== 1 || getUint16(b, 6) !== 0) throw new WireError("not one question");
   const end = skipName(b, 12) + 4;
   if (end > b.length) throw new WireError("question runs past the end");
+  const questionName = readName(b, 12);
+  // The question is forwarded and echoed as it is, where a pointer would mean another name.
+  if (end - 16 !== (questionName === "" ? 1 : questionName.length + 2))
+    throw new WireError("compressed question");
   let edns: Query["edns"];
   let at = end;
   for (let i = getUint16(b, 8) + getUint16(b, 10); i > 0; i--) {
@@ -147,12 +160,13 @@ export function parseQuery(b: Uint8Array): Query {
   }
   return {
     id: getUint16(b, 0),
-    name: readName(b, 12),
+    name: questionName,
     type: getUint16(b, end - 4),
     class: getUint16(b, end - 2),
     opcode,
     recursionDesired: (flags & RD) !== 0,
     checkingDisabled: (flags & CD) !== 0,
+    wantsAuthenticData: (flags & AD) !== 0 || edns?.dnssecOk === true,
     question: copyBytes(b, 12, end),
     edns,
   };
@@ -200,7 +214,7 @@ export interface Reply {
  * Writes the server's OPT record (EDNS version 0, a UDP payload size of 1232), and returns the end
  * offset.
  */
-function writeOpt(b: Uint8Array, at: number, rcode: number, dnssecOk: boolean): number {
+export function writeOpt(b: Uint8Array, at: number, rcode: number, dnssecOk: boolean): number {
   b[at] = 0;
   putU16(b, at + 1, RecordType.OPT);
   putU16(b, at + 3, 1232);
@@ -208,7 +222,7 @@ function writeOpt(b: Uint8Array, at: number, rcode: number, dnssecOk: boolean): 
   putU16(b, at + 9, 0);
   return at + OPT_BYTES;
 }
-const OPT_BYTES = 11;
+export const OPT_BYTES = 11;
 
 /** A shared buffer for the longest message. Messages are written one at a time. */
 const scratch = new Uint8Array(65_535);
@@ -368,7 +382,7 @@ export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Arr
   return out;
 }
 
-const flagsOf = (query: Query, rcode: number, extraFlags: number) =>
+export const flagsOf = (query: Query, rcode: number, extraFlags: number) =>
   QR |
   RA |
   extraFlags |
@@ -392,7 +406,7 @@ export function encodeQuery(
 ): Uint8Array {
   const out = new Uint8Array(12 + question.length + (options.disableEdns ? 0 : OPT_BYTES));
   putU16(out, 0, id);
-  putU16(out, 2, RD | (options.checkingDisabled ? CD : 0));
+  putU16(out, 2, RD | AD | (options.checkingDisabled ? CD : 0));
   putU16(out, 4, 1);
   out.set(question, 12);
   if (options.disableEdns) return out;
@@ -464,43 +478,4 @@ export function scanResponse(b: Uint8Array): ScannedResponse {
     questionEnd,
     records,
   };
-}
-
-/** Removes the OPT record, which is hop-by-hop. */
-export function withoutOpt(b: Uint8Array, scanned: ScannedResponse): Uint8Array {
-  const opt = scanned.records.find((r) => r.type === RecordType.OPT);
-  if (!opt) return b;
-  const out = new Uint8Array(b.length - (opt.end - opt.start));
-  out.set(b.subarray(0, opt.start));
-  // Only additional records follow, and their compression pointers refer to names before the OPT.
-  out.set(b.subarray(opt.end), opt.start);
-  putU16(out, 10, getUint16(b, 10) - 1);
-  return out;
-}
-
-/**
- * Adapts an upstream response without OPT to this query's ID, flags and case, and sets the given
- * TTLs. Sets TC if it exceeds `limit` bytes.
- */
-export function encodeForwardedReply(
-  query: Query,
-  b: Uint8Array,
-  ttls: readonly (readonly [at: number, ttl: number])[],
-  limit: number,
-): Uint8Array {
-  const rcode = getUint16(b, 2) & 15;
-  const fits = b.length + (query.edns ? OPT_BYTES : 0) <= limit;
-  const body = fits ? b.length : 12 + query.question.length;
-  const out = new Uint8Array(body + (query.edns ? OPT_BYTES : 0));
-  out.set(b.subarray(0, body));
-  out.set(query.question, 12);
-  if (!fits) out.fill(0, 6, 12);
-  else for (const [at, ttl] of ttls) putU32(out, at, ttl);
-  putU16(out, 0, query.id);
-  putU16(out, 2, flagsOf(query, rcode, fits ? 0 : TC));
-  if (query.edns) {
-    writeOpt(out, body, rcode, query.edns.dnssecOk);
-    putU16(out, 10, getUint16(out, 10) + 1);
-  }
-  return out;
 }

@@ -47,11 +47,14 @@ interface ServiceRecord {
 type LookupResult = { records: RecordSet[] } | "no such name";
 interface RecordSet {
   data: RecordData;
+  /** Seconds, in place of the zone's TTL. */
+  ttl?: number;
   /** Records about the target, for the additional section. */
   additionals?: readonly ResourceRecord[];
 }
 
 const VERSION = "1.1.0";
+const VERSION_TTL = 28_800;
 const MAX_SRV_WEIGHT = 100;
 
 const isA = (address: Uint8Array) => address.length === 4;
@@ -172,7 +175,8 @@ export class Zone {
   lookup(name: string, type: number): Reply & { externalName?: string } {
     const labels = name === this.domain ? [] : name.slice(0, -this.domain.length - 1).split(".");
     const service = this.#externalService(labels);
-    if (service?.externalName) {
+    // An IP address cannot be the target of a CNAME.
+    if (service?.externalName && !addressBytes(service.externalName)) {
       // The API allows a label of any length, but a DNS message does not.
       if (/[^.]{64}/.test(service.externalName))
         return { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
@@ -209,7 +213,7 @@ export class Zone {
     return {
       rcode: Rcode.NOERROR,
       authoritative: true,
-      answers: matching.map((r) => ({ name, ttl: this.ttl, data: r.data })),
+      answers: matching.map((r) => ({ name, ttl: r.ttl ?? this.ttl, data: r.data })),
       additionals: [...additionals.values()],
     };
   }
@@ -233,25 +237,31 @@ export class Zone {
     };
   }
 
-  /** Looks up a name below in-addr.arpa or ip6.arpa. Returns undefined for an unknown address. */
-  reverse(name: string, type: number): Reply | undefined {
+  /** Looks up a name below in-addr.arpa or ip6.arpa. `origin` is its reverse zone. */
+  reverse(name: string, type: number, origin: string): Reply {
     const key = reverseKeyFromName(name);
     const names = key === undefined ? undefined : this.#reverse.get(key);
-    if (!names) return undefined;
+    if (!names)
+      return {
+        rcode: name === origin ? Rcode.NOERROR : Rcode.NXDOMAIN,
+        authoritative: true,
+        answers: [],
+        authorities: [this.#soa(origin)],
+      };
     const targets =
       type === RecordType.PTR || type === RecordType.ANY ? [...new Set(names.values())].sort() : [];
     return {
       rcode: Rcode.NOERROR,
       authoritative: true,
       answers: targets.map((target) => ({ name, ttl: this.ttl, data: { type: "PTR", target } })),
-      ...(targets.length === 0 ? { authorities: [this.#soa()] } : {}),
+      ...(targets.length === 0 ? { authorities: [this.#soa(origin)] } : {}),
     };
   }
 
-  #soa(): ResourceRecord {
-    const [mname, rname] = [`ns.dns.${this.domain}`, `hostmaster.${this.domain}`];
+  #soa(origin = this.domain): ResourceRecord {
+    const [mname, rname] = [`ns.dns.${origin}`, `hostmaster.${origin}`];
     return {
-      name: this.domain,
+      name: origin,
       ttl: this.ttl,
       data: { type: "SOA", mname, rname, numbers: [this.generation, 7200, 1800, 86400, this.ttl] },
     };
@@ -267,13 +277,11 @@ export class Zone {
     switch (labels.length) {
       case 0:
         return {
-          records: [
-            { data: this.#soa().data },
-            { data: { type: "NS", target: `ns.dns.${this.domain}` } },
-          ],
+          records: [{ data: this.#soa().data }, this.#nsRecord()],
         };
       case 1:
-        if (last === "dns-version") return { records: [{ data: { type: "TXT", text: VERSION } }] };
+        if (last === "dns-version")
+          return { records: [{ data: { type: "TXT", text: VERSION }, ttl: VERSION_TTL }] };
         // Empty non-terminals exist, but have no records.
         return last === "svc" || last === "pod" || last === "dns"
           ? { records: [] }
@@ -290,7 +298,17 @@ export class Zone {
     }
   }
 
-  #nameServer(): LookupResult {
+  #nsRecord(): RecordSet {
+    const target = `ns.dns.${this.domain}`;
+    const additionals = this.#nameServer().records.map(({ data }) => ({
+      name: target,
+      ttl: this.ttl,
+      data,
+    }));
+    return { data: { type: "NS", target }, additionals };
+  }
+
+  #nameServer(): { records: RecordSet[] } {
     const clusterDns = this.#services.get("kube-system/kube-dns");
     return { records: (clusterDns?.addresses ?? []).map((a) => ({ data: addressRecord(a) })) };
   }
@@ -339,10 +357,19 @@ export class Zone {
         records: unique(matching.map((e) => e.address)).map((a) => ({ data: addressRecord(a) })),
       };
     }
-    if (labels.length === 5 && labels[0]!.startsWith("_") && labels[1]!.startsWith("_")) {
-      const [name, protocol] = [labels[0]!.slice(1), labels[1]!.slice(1)];
-      const records = this.#srvRecords(service, (p) => p.name === name && p.protocol === protocol);
-      return records.length > 0 ? { records } : "no such name";
+    if (labels.length === 5) {
+      // As in CoreDNS, the underscores are optional, and one alone matches every port or protocol.
+      const [name, protocol] = labels.map((label) => label.replace(/^_/, ""));
+      const records = this.#srvRecords(
+        service,
+        (p) => (!name || p.name === name) && (!protocol || p.protocol === protocol),
+      );
+      if (records.length === 0) return "no such name";
+      if (type === RecordType.SRV) return { records };
+      const addresses = records
+        .flatMap(({ additionals = [] }) => additionals)
+        .flatMap(({ data }) => ("address" in data ? [data.address] : []));
+      return { records: unique(addresses).map((a) => ({ data: addressRecord(a) })) };
     }
     return "no such name";
   }
@@ -363,11 +390,22 @@ export class Zone {
             port: p.port,
             addresses: [e.address],
           });
-    const weight = Math.max(1, Math.floor(MAX_SRV_WEIGHT / Math.max(1, found.length)));
-    return found.map(({ target, port, addresses }) => ({
-      data: { type: "SRV", priority: 0, weight, port, target },
-      additionals: addresses.map((a) => ({ name: target, ttl: this.ttl, data: addressRecord(a) })),
-    }));
+    const count = found.reduce((sum, { addresses }) => sum + addresses.length, 0);
+    const weight = Math.max(1, Math.floor(MAX_SRV_WEIGHT / Math.max(1, count)));
+    // A dual-stack pod is in two slices, and a port may be served over both TCP and UDP.
+    const duplicates = Map.groupBy(
+      found.filter(({ port }) => port > 0),
+      ({ target, port }) => `${target}:${port}`,
+    );
+    return Array.from(duplicates.values(), (same): RecordSet => {
+      const { target, port } = same[0]!;
+      return {
+        data: { type: "SRV", priority: 0, weight, port, target },
+        additionals: same
+          .flatMap(({ addresses }) => addresses)
+          .map((a) => ({ name: target, ttl: this.ttl, data: addressRecord(a) })),
+      };
+    });
   }
 }
 

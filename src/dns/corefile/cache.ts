@@ -7,11 +7,13 @@ import {
   parseDurationArg,
   parseIntegerArg,
   parseOptions,
-  parseZone,
+  parseZones,
   parseZonesOrDefault,
 } from "./values.ts";
 
-const DAY = 86_400;
+const MAX_TTL = 2 ** 31 - 1;
+/** CoreDNS's smallest cache, which it also makes for a capacity of 0. */
+const MIN_CAPACITY = 1024;
 const disabled: CacheLimits = { ttl: 0, min: 0, capacity: 0, except: [""] };
 /** The configuration without a `cache` directive. */
 export const disabledCacheConfig: CacheConfig = {
@@ -25,16 +27,17 @@ function parseLimits(option: Directive, before: CacheLimits): CacheLimits {
   const [capacity, ttl, min] = option.args;
   return {
     ...before,
-    capacity: parseIntegerArg(capacity, option, [1, 10_000_000]),
-    ...(ttl === undefined ? {} : { ttl: parseIntegerArg(ttl, option, [1, DAY]) }),
-    ...(min === undefined ? {} : { min: parseIntegerArg(min, option, [0, DAY]) }),
+    capacity: parseIntegerArg(capacity, option, [0, 10_000_000]) || MIN_CAPACITY,
+    ...(ttl === undefined ? {} : { ttl: parseIntegerArg(ttl, option, [1, MAX_TTL]) }),
+    ...(min === undefined ? {} : { min: parseIntegerArg(min, option, [0, MAX_TTL]) }),
   };
 }
 
 /** serve_stale [DURATION] [immediate|verify [TIMEOUT]] */
 function parseServeStale(option: Directive): CacheConfig["stale"] {
   checkArgCount(option, option, 0, 3);
-  const [duration, mode = "immediate", timeout] = option.args;
+  const [duration, givenMode = "immediate", timeout] = option.args;
+  const mode = givenMode.toLowerCase();
   if (mode !== "immediate" && mode !== "verify")
     throw directiveError(option, `${JSON.stringify(mode)} is neither immediate nor verify`);
   if (mode === "immediate" && timeout !== undefined)
@@ -52,8 +55,10 @@ function parsePrefetch(option: Directive): CacheConfig["prefetch"] {
   const [minHits, window, percentage = "10%"] = option.args;
   if (!percentage.endsWith("%"))
     throw directiveError(option, `${JSON.stringify(percentage)} is not a percentage such as 10%`);
+  const hits = parseIntegerArg(minHits, option, [0, 1_000_000]);
+  if (hits === 0) return undefined;
   return {
-    minHits: parseIntegerArg(minHits, option, [0, 1_000_000]),
+    minHits: hits,
     window: window === undefined ? 60_000 : parseDurationArg(window, option),
     remainingFraction: parseIntegerArg(percentage.slice(0, -1), option, [10, 90]) / 100,
   };
@@ -63,7 +68,7 @@ function parsePrefetch(option: Directive): CacheConfig["prefetch"] {
 export function parseCache(directive: Directive, zones: readonly string[]): CacheConfig {
   const [first] = directive.args;
   const maxTtl = /^\d+$/.test(first ?? "")
-    ? parseIntegerArg(first, directive, [1, DAY])
+    ? parseIntegerArg(first, directive, [1, MAX_TTL])
     : undefined;
   const cachedZones = parseZonesOrDefault(
     directive.args.slice(maxTtl === undefined ? 0 : 1),
@@ -103,7 +108,7 @@ export function parseCache(directive: Directive, zones: readonly string[]): Cach
       const [which, ...names] = option.args;
       if (which !== "success" && which !== "denial")
         throw directiveError(option, "takes success or denial first");
-      const except = names.length === 0 ? [""] : names.map((name) => parseZone(name, option));
+      const except = names.length === 0 ? [""] : parseZones(names, option);
       config = { ...config, [which]: { ...config[which], except } };
     },
   });

@@ -58,14 +58,14 @@ test("kubeadm's Corefile is accepted, with warnings for the settings that flags 
       lameDuck: 5000,
       rewrites: [],
       kubernetes: {
-        reverse: true,
+        reverseZones: ["in-addr.arpa", "ip6.arpa"],
         pods: "insecure",
         ttl: 30,
         fallthrough: ["in-addr.arpa", "ip6.arpa"],
       },
       forwards: [
         {
-          zone: "",
+          zones: [""],
           except: [],
           to: [{ file: "/etc/resolv.conf" }],
           policy: "random",
@@ -142,11 +142,7 @@ describe("an error names the line of", () => {
     ["an unterminated quoted string", '. {\n log "x\n}', "line 2: unterminated quoted string"],
     ["a port", ".:1053 {\n}", "line 1: server block: the port is set by --listen: remove :1053"],
     ["another protocol", "tls://. {\n}", "line 1: server block: tls:// is not served"],
-    [
-      "a network that ends within a label",
-      "10.0.0.0/12 {\n}",
-      "line 1: server block: 10.0.0.0/12 does not end on a label boundary",
-    ],
+    ["a TTL range that ends before it begins", ". {\n rewrite ttl a.test 9-3\n}", "is not a TTL"],
     [
       "a zone that two blocks serve",
       "a.test {\n}\nb.test a.test {\n}",
@@ -180,7 +176,7 @@ describe("an error names the line of", () => {
     [
       "an invalid number",
       ". {\n cache {\n  success many\n }\n}",
-      'line 3: success: "many" is not a number from 1 to',
+      'line 3: success: "many" is not a number from 0 to',
     ],
     [
       "an invalid duration",

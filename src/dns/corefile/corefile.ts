@@ -6,8 +6,10 @@ import {
   type AnswerClass,
   ConfigError,
   type HostsConfig,
+  isInZones,
   type KubernetesConfig,
   type LogConfig,
+  reverseRoots,
   type ServerConfig,
 } from "../model/config.ts";
 import { disabledCacheConfig, parseCache } from "./cache.ts";
@@ -20,7 +22,7 @@ import {
   parseDurationArg,
   parseIntegerArg,
   parseOptions,
-  parseZone,
+  parseZones,
   parseZonesOrDefault,
 } from "./values.ts";
 
@@ -42,13 +44,13 @@ type Draft = { -readonly [K in keyof ServerConfig]: ServerConfig[K] } & {
 };
 
 /** Parses "example.org:53", ".:53" or "10.0.0.0/8". Only --listen can set another port. */
-function serverZone(key: string, at: Directive): string {
+function serverZones(key: string, at: Directive): string[] {
   const [, scheme = "dns", zone = "", port = "53"] =
     /^(?:([a-z0-9]+):\/\/)?(.*?)(?::(\d+))?$/.exec(key) ?? [];
   if (scheme !== "dns")
     throw directiveError(at, `${scheme}:// is not served, only DNS over UDP and TCP`);
   if (port !== "53") throw directiveError(at, `the port is set by --listen: remove :${port}`);
-  return parseZone(zone, at);
+  return parseZones([zone], at);
 }
 
 const classes: readonly AnswerClass[] = ["all", "success", "denial", "error"];
@@ -83,7 +85,7 @@ function parseKubernetes(
   warnIgnored: (at: Directive) => void,
 ): KubernetesConfig {
   const served = parseZonesOrDefault(directive.args, zones, directive);
-  const isReverse = (zone: string) => zone.endsWith(".arpa");
+  const isReverse = (zone: string) => isInZones(zone, reverseRoots);
   const other = served.find((zone) => !isReverse(zone) && zone !== domain && zone !== "");
   if (other !== undefined)
     throw directiveError(
@@ -91,7 +93,7 @@ function parseKubernetes(
       `the cluster's domain is ${domain}, not ${other}: rewrite name suffix .${other} .${domain} answers for both`,
     );
   let config: KubernetesConfig = {
-    reverse: served.some((zone) => isReverse(zone) || zone === ""),
+    reverseZones: served.flatMap((zone) => (zone === "" ? reverseRoots : [zone].filter(isReverse))),
     pods: "disabled",
     ttl: 5,
     fallthrough: [],
@@ -197,7 +199,7 @@ function parseServerBlock(
   warn: (at: Directive, message: string) => void,
 ): ServerConfig {
   const at: Directive = { name: "server block", args: [], options: [], line: block.line };
-  const zones = block.keys.map((key) => serverZone(key, at));
+  const zones = block.keys.flatMap((key) => serverZones(key, at));
   const draft: Draft = { zones, rewrites: [], forwards: [], cache: disabledCacheConfig };
   const seen = new Set<string>();
   for (const d of block.directives) {
@@ -212,7 +214,7 @@ function parseServerBlock(
       draft.kubernetes = parseKubernetes(d, zones, context, (option) =>
         warn(option, "it has no effect in CoreDNS either"),
       );
-    else if (d.name === "log") draft.log = parseLog(d);
+    else if (d.name === "log") draft.logs = [...(draft.logs ?? []), parseLog(d)];
     else if (d.name === "rewrite") draft.rewrites = [...draft.rewrites, parseRewriteRule(d)];
     else if (d.name === "template")
       draft.templates = [...(draft.templates ?? []), templatePlugin().parseTemplate(d, zones)];

@@ -1,13 +1,13 @@
 // `forward` (github.com/coredns/coredns/plugin/forward).
 import type { ForwardConfig } from "../model/config.ts";
-import { parseUpstream, type UpstreamAddress, type UpstreamTls } from "../model/upstream.ts";
+import { parseUpstream, type UpstreamTls } from "../model/upstream.ts";
 import type { Directive } from "./parser.ts";
 import {
   checkArgCount,
   directiveError,
   parseIntegerArg,
   parseOptions,
-  parseZone,
+  parseZones,
 } from "./values.ts";
 
 const policies = ["random", "round_robin", "sequential"] as const;
@@ -51,7 +51,7 @@ export function parseForward(directive: Directive, context: ForwardContext): For
   parseOptions(directive, {
     except: (option) => {
       checkArgCount(option, option, 1, Number.POSITIVE_INFINITY);
-      except = [...except, ...option.args.map((name) => parseZone(name, option))];
+      except = [...except, ...parseZones(option.args, option)];
     },
     policy: (option) => {
       const found = policies.find((p) => p === option.args[0]);
@@ -80,11 +80,11 @@ export function parseForward(directive: Directive, context: ForwardContext): For
     expire: (option) =>
       context.warn(option, "the idle timeout of upstream connections is not configurable"),
   });
-  const parseTarget = (text: string): UpstreamAddress | { file: string } => {
+  const parseTarget = (text: string): ForwardConfig["to"][number] => {
     try {
       if (text.startsWith("/")) {
         context.validatePath(text);
-        return { file: text };
+        return { file: text, ...(tcp ? { tcp } : {}) };
       }
       const found = parseUpstream(text);
       return found.tls
@@ -95,7 +95,7 @@ export function parseForward(directive: Directive, context: ForwardContext): For
     }
   };
   return {
-    zone: parseZone(zone, directive),
+    zones: parseZones([zone], directive),
     except,
     to: to.map(parseTarget),
     policy,

@@ -1,4 +1,6 @@
 // `rewrite` (github.com/coredns/coredns/plugin/rewrite).
+import type { RE2JS } from "re2js";
+import { compileGoRegex } from "../../platform/go-regex.ts";
 import {
   type AnswerRewrite,
   ConfigError,
@@ -12,23 +14,21 @@ import { directiveError } from "./values.ts";
 const fqdn = (name: string) => `${name.toLowerCase().replace(/\.$/, "")}.`;
 const matchTypes = ["exact", "prefix", "suffix", "substring", "regex"];
 
-function parseRegex(text: string, at: Directive): RegExp {
-  // Go writes flags inline, as in "(?i)".
-  const [, flags = "", rest = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
+function parseRegex(text: string, at: Directive): RE2JS {
   try {
-    return new RegExp(rest, flags);
+    return compileGoRegex(text);
   } catch (error) {
     throw directiveError(at, (error as Error).message);
   }
 }
 
-function checkGroups(pattern: RegExp, to: string, at: Directive): void {
-  const groups = new RegExp(`${pattern.source}|`, pattern.flags).exec("")!.length - 1;
+function checkGroups(pattern: RE2JS, to: string, at: Directive): void {
+  const groups = pattern.groupCount();
   for (const [text, n] of to.matchAll(/\{(\d+)\}/g))
     if (Number(n) > groups)
       throw directiveError(
         at,
-        `${text} in ${JSON.stringify(to)} refers to a group that ${pattern.source} does not have`,
+        `${text} in ${JSON.stringify(to)} refers to a group that ${pattern.pattern()} does not have`,
       );
 }
 
@@ -90,8 +90,10 @@ const MAX_TTL = 2 ** 31 - 1;
 export function parseRewriteRule(directive: Directive): RewriteRule {
   // A rule's arguments may be spread over the lines of a block.
   const words = [...directive.args, ...directive.options.flatMap((o) => [o.name, ...o.args])];
-  const continues = words[0] === "continue";
-  const [field = "", ...args] = continues || words[0] === "stop" ? words.slice(1) : words;
+  const mode = words[0]?.toLowerCase();
+  const continues = mode === "continue";
+  const [keyword = "", ...args] = continues || mode === "stop" ? words.slice(1) : words;
+  const field = keyword.toLowerCase();
   const at = directive;
   switch (field) {
     case "name": {
@@ -107,7 +109,7 @@ export function parseRewriteRule(directive: Directive): RewriteRule {
     case "ttl": {
       const { match, rest } = parseNameMatch(args, at, 1);
       const [, min, dash, max] = /^(\d*)(-?)(\d*)$/.exec(rest[0]!) ?? [];
-      if (rest.length > 1 || (!min && !max))
+      if (rest.length > 1 || (!min && !max) || (max && Number(min) > Number(max)))
         throw directiveError(
           at,
           `${JSON.stringify(rest.join(" "))} is not a TTL such as 30, 30-300, 30- or -300`,

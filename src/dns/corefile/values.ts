@@ -1,56 +1,57 @@
 // Parses the zones, numbers and durations of a Corefile. Errors name the line.
 import { duration } from "../../api/options/option.ts";
-import { type Address, bytesOf, parseNetwork } from "../../api/rules/ip.ts";
+import { type Address, addressBits, bytesOf, parseNetwork } from "../../api/rules/ip.ts";
 import { ConfigError } from "../model/config.ts";
 import type { Directive } from "./parser.ts";
 
 export const directiveError = ({ line, file, name }: Directive, message: string): ConfigError =>
   new ConfigError(line, `${name}: ${message}`, file);
 
-/** A CIDR's reverse zone. Undefined if its prefix does not end on a label boundary. */
-function reverseZone(text: string): string | undefined {
+/** A CIDR's reverse zones. There are several if its prefix does not end on a label boundary. */
+function reverseZones(text: string): string[] {
   const { family, base, prefix } = parseNetwork(text);
   const bits = family === "IPv4" ? 8 : 4;
-  if (prefix % bits !== 0) return undefined;
-  const bytes = [...bytesOf({ family, value: base } satisfies Address)];
-  const labels =
-    family === "IPv4"
-      ? bytes.map(String)
-      : bytes.flatMap((b) => [(b >> 4).toString(16), (b & 15).toString(16)]);
-  return [
-    ...labels.slice(0, prefix / bits).reverse(),
-    family === "IPv4" ? "in-addr.arpa" : "ip6.arpa",
-  ].join(".");
+  const labelCount = Math.ceil(prefix / bits);
+  const step = 1n << BigInt(addressBits(family) - labelCount * bits);
+  return Array.from({ length: 2 ** (labelCount * bits - prefix) }, (_, i) => {
+    const bytes = [...bytesOf({ family, value: base + BigInt(i) * step } satisfies Address)];
+    const labels =
+      family === "IPv4"
+        ? bytes.map(String)
+        : bytes.flatMap((b) => [(b >> 4).toString(16), (b & 15).toString(16)]);
+    return [
+      ...labels.slice(0, labelCount).reverse(),
+      family === "IPv4" ? "in-addr.arpa" : "ip6.arpa",
+    ].join(".");
+  });
 }
 
-/** Parses a domain name or a CIDR as a zone. Throws a ConfigError. */
-export function parseZone(text: string, at: Directive): string {
+function zonesOf(given: string, at: Directive): string[] {
+  // A plugin's zone may be written like a server block's.
+  const text = given.replace(/^dns:\/\/|:\d+$/g, "");
   if (text.includes("/")) {
-    let zone: string | undefined;
     try {
-      zone = reverseZone(text);
+      return reverseZones(text);
     } catch (error) {
       throw directiveError(at, (error as Error).message);
     }
-    if (zone === undefined)
-      throw directiveError(
-        at,
-        `${text} does not end on a label boundary: use a prefix length that is a multiple of 8, or of 4 for IPv6`,
-      );
-    return zone;
   }
   const name = text.toLowerCase().replace(/\.$/, "");
   if (name !== "" && !name.split(".").every((label) => /^[^\s{}]{1,63}$/.test(label)))
     throw directiveError(at, `${JSON.stringify(text)} is not a domain name`);
-  return name;
+  return [name];
 }
+
+/** Parses domain names and CIDRs as zones. Throws a ConfigError. */
+export const parseZones = (args: readonly string[], at: Directive): string[] =>
+  args.flatMap((text) => zonesOf(text, at));
 
 /** Parses `args` as zones, or returns `fallback` if there are none. */
 export const parseZonesOrDefault = (
   args: readonly string[],
   fallback: readonly string[],
   at: Directive,
-): readonly string[] => (args.length === 0 ? fallback : args.map((text) => parseZone(text, at)));
+): readonly string[] => (args.length === 0 ? fallback : parseZones(args, at));
 
 export function parseIntegerArg(
   text: string | undefined,

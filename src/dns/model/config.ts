@@ -6,7 +6,8 @@ import type { UpstreamAddress } from "./upstream.ts";
 export interface ServerConfig {
   /** A query goes to the block with the most specific zone. "" is the root zone. */
   zones: readonly string[];
-  log?: LogConfig;
+  /** The first entry whose zones contain the name is used. */
+  logs?: readonly LogConfig[];
   /** Set if the block's `prometheus` directive has a loopback address. */
   hasLocalMetrics?: true;
   /** Milliseconds for which the server keeps answering after it is told to stop. */
@@ -28,8 +29,8 @@ export interface LogConfig {
 }
 
 export interface KubernetesConfig {
-  /** Whether to serve in-addr.arpa and ip6.arpa too. */
-  reverse: boolean;
+  /** The parts of in-addr.arpa and ip6.arpa that it serves. */
+  reverseZones: readonly string[];
   pods: "disabled" | "insecure" | "verified";
   /** Seconds. */
   ttl: number;
@@ -67,11 +68,11 @@ export interface HostsConfig {
 }
 
 export interface ForwardConfig {
-  zone: string;
+  zones: readonly string[];
   /** Subdomains that are not forwarded. */
   except: readonly string[];
   /** Upstream servers, and resolv.conf files that list them. */
-  to: readonly (UpstreamAddress | { file: string })[];
+  to: readonly (UpstreamAddress | { file: string; tcp?: boolean })[];
   /** The order in which healthy servers are tried. */
   policy: "sequential" | "random" | "round_robin";
   /** Queries beyond this many in flight are refused. */
@@ -118,12 +119,12 @@ export interface CacheConfig {
  */
 export type NameMatch =
   | { kind: "exact" | "prefix" | "suffix" | "substring"; text: string }
-  | { kind: "regex"; pattern: RegExp };
+  | { kind: "regex"; pattern: RE2JS };
 
 /** Rewrites matching names in the response. "{1}" in `to` is the first capture group. */
 export interface AnswerRewrite {
   field: "name" | "value";
-  pattern: RegExp;
+  pattern: RE2JS;
   to: string;
 }
 
@@ -141,6 +142,8 @@ export interface RewriteRule {
     | { field: "ttl"; match: NameMatch; min: number; max: number }
     | { field: "type"; from: number; to: number };
 }
+
+export const reverseRoots: readonly string[] = ["in-addr.arpa", "ip6.arpa"];
 
 /** Whether a name equals, or is a subdomain of, any of the zones. */
 export const isInZones = (name: string, zones: readonly string[]): boolean =>

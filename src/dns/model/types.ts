@@ -18,9 +18,13 @@ const numbers: Readonly<Record<string, number>> = {
   RRSIG: 46,
   NSEC: 47,
   DNSKEY: 48,
+  NSEC3: 50,
   TLSA: 52,
   SVCB: 64,
   HTTPS: 65,
+  SPF: 99,
+  IXFR: 251,
+  AXFR: 252,
   ANY: 255,
   CAA: 257,
 };
