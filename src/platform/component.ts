@@ -52,6 +52,8 @@ export interface ComponentFinding {
     | "PodStartFailing"
     | "UpstreamDnsFailing"
     | "EditIgnored"
+    | "ProxyPortInUse"
+    | "NodePortsUnserved"
     | "TierMissing";
   detail: string;
 }

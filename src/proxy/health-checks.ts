@@ -1,11 +1,12 @@
 // Serves each Service's healthCheckNodePort, from which external load balancers learn whether this
 // node has endpoints (k8s.io/kubernetes/pkg/proxy/healthcheck).
-import { networkInterfaces } from "node:os";
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import { selectedAddresses } from "./node-port-addresses.ts";
-import { isProxied } from "./service-ports.ts";
+import { ownAddresses } from "./own-addresses.ts";
+import { isProxied, isSkipped } from "./service-ports.ts";
 
 export interface HealthCheck {
   port: number;
@@ -31,7 +32,7 @@ export function healthCheckOf(
   // A dual-stack Service lists each pod once per family.
   const counts = ["IPv4", "IPv6"].map((family) => {
     const local = slices
-      .filter((s) => s.addressType === family)
+      .filter((s) => s.addressType === family && !isSkipped(s) && s.ports?.some(({ port }) => port))
       .flatMap((s) => s.endpoints ?? [])
       .filter((e) => e.nodeName === node && (e.conditions?.ready ?? true));
     return new Set(local.map((e) => e.addresses[0])).size;
@@ -47,12 +48,7 @@ const ALL_ADDRESSES = "::";
  */
 export function healthCheckHosts(listed: readonly string[], nodeIPs?: readonly string[]): string[] {
   if (listed.length === 0) return [ALL_ADDRESSES];
-  const own = Object.values(networkInterfaces())
-    .flatMap((addresses) => addresses ?? [])
-    // A link-local address needs its interface as well.
-    .filter(({ scopeid }) => !scopeid)
-    .map(({ address }) => address);
-  return selectedAddresses(listed, own, nodeIPs);
+  return selectedAddresses(listed, ownAddresses(), nodeIPs);
 }
 
 interface ServedHealthCheck extends HealthCheck {
@@ -98,19 +94,24 @@ export class HealthChecks {
 
   /** Call it once the rules are in effect, because a load balancer sends traffic at the first 200. */
   apply(): void {
-    for (const [key, desired] of this.#pending) this.#serve(key, desired);
+    // Close first, because a port may pass from one Service to another.
+    for (const [key, desired] of this.#pending) {
+      const before = this.#served.get(key);
+      if (!before || before.port === desired?.port) continue;
+      void close(before);
+      this.#served.delete(key);
+    }
+    for (const [key, desired] of this.#pending) if (desired) this.#serve(key, desired);
     this.#pending.clear();
   }
 
-  #serve(key: string, desired: Omit<ServedHealthCheck, "servers"> | undefined): void {
+  #serve(key: string, desired: Omit<ServedHealthCheck, "servers">): void {
     const before = this.#served.get(key);
-    if (before && before.port === desired?.port) {
+    if (before) {
       before.endpoints = desired.endpoints;
       return;
     }
-    if (before) void close(before);
-    this.#served.delete(key);
-    if (!desired) return;
+
     const served: ServedHealthCheck = { ...desired, servers: new Map() };
     this.#served.set(key, served);
     const reason = this.#open(served, this.#options.hosts());

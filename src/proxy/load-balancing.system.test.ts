@@ -197,9 +197,9 @@ describeModes(
 
     test("an invalid annotation gets an Event", async () => {
       const reported = async () =>
-        (await api.list<coreV1.Event>(coreEvents)).items.map(
-          (e) => `${e.involvedObject.name} ${e.reason}`,
-        );
+        (await api.list<coreV1.Event>(coreEvents)).items
+          .filter((e) => e.type === "Warning")
+          .map((e) => `${e.involvedObject.name} ${e.reason}`);
       await untilTrue(async () => (await reported()).length > 0);
       expect(new Set(await reported())).toEqual(new Set(["invalid InvalidLoadBalancing"]));
     });

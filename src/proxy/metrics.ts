@@ -1,11 +1,16 @@
 // The proxy's metrics, under upstream's names.
+
 import { componentMetrics, enableNativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
+import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { Family } from "../api/rules/ip.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
 import { staleCacheMetric } from "../client/stale-cache-metric.ts";
 import type { KernelCounts, RelayCounts } from "../network/relay/relay.ts";
 import { exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
+
+const steps = (start: number, width: number, count: number): number[] =>
+  Array.from({ length: count }, (_, i) => start + i * width);
 
 export class Metrics {
   readonly requests = new RestClientMetrics();
@@ -20,7 +25,7 @@ export class Metrics {
   readonly #programming = this.#set.histogram(
     "kubeproxy_network_programming_duration_seconds",
     "In Cluster Network Programming Latency in seconds",
-    [0.25, 0.5, ...Array.from({ length: 60 }, (_, i) => i + 1), 90, 120, 150, 180, 210, 240, 300],
+    [0.25, 0.5, ...steps(1, 1, 59), ...steps(60, 5, 12), ...steps(120, 30, 7)],
   );
   readonly #last = this.#set.gauge(
     "kubeproxy_sync_proxy_rules_last_timestamp_seconds",
@@ -153,4 +158,16 @@ export class Metrics {
     const stale = staleCacheMetric(this.#apiProblem());
     return this.#set.text() + stale + this.requests.text() + componentMetrics(this.#gates);
   }
+}
+
+const TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time";
+
+/** When the change behind a write happened. An unchanged annotation tells of an older change. */
+export function newTriggerTime(
+  slice: discoveryV1.EndpointSlice,
+  before?: discoveryV1.EndpointSlice,
+): number | undefined {
+  const [text, previous] = [slice, before].map((s) => s?.metadata.annotations?.[TRIGGER_TIME]);
+  const time = Date.parse(text ?? "");
+  return Number.isNaN(time) || text === previous ? undefined : time;
 }

@@ -4,4 +4,4 @@
 // modes. For nftables-proxier.ts, rules.ts turns them into rules, and table.ts has the chains and
 // maps that all Services share. userspace-proxier.ts turns them into sockets and routes.
 export { cleanup, KubeProxy as Proxy, type ProxyOptions } from "./proxy.ts";
-export { handleHealthRequest, handleStatusRequest } from "./status.ts";
+export { dualStackHost, handleHealthRequest, handleStatusRequest } from "./status.ts";

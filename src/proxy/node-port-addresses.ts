@@ -1,4 +1,5 @@
 // Interprets --nodeport-addresses, which selects the node addresses that serve NodePorts.
+
 import {
   addressBits,
   contains,
@@ -76,4 +77,16 @@ export function selectedAddresses(
       contains(parseNetwork(cidr), address),
     );
   });
+}
+
+/** Whether the list has entries, and none of them selects one of the addresses `own`. */
+export function matchesNoAddress(
+  list: readonly string[],
+  own: readonly string[],
+  nodeIPs?: readonly string[],
+): boolean {
+  // A family that the list does not mention is served anyway, but is not what the user asked for.
+  const isMentioned = (ip: string): boolean =>
+    list.some((entry) => keywords.includes(entry) || entry.includes(":") === ip.includes(":"));
+  return list.length > 0 && selectedAddresses(list, own.filter(isMentioned), nodeIPs).length === 0;
 }

@@ -268,8 +268,24 @@ describeModes(
       expect(await node.get("outside", "10.98.0.77")).toStartWith("pod2");
     });
 
+    test("keeps the clients of a Service without endpoints from a program on the node's external IP", async () => {
+      await node.serve("node", 8099, "program");
+      expect(await node.get("outside", `${node.ip}:8099`)).toStartWith("program");
+      await put(
+        service("own", {
+          clusterIP: "10.96.0.77",
+          externalIPs: [node.ip],
+          ports: [{ ...http, port: 8099 }],
+        }),
+        [],
+      );
+      await expect(node.get("outside", `${node.ip}:8099`)).rejects.toThrow(
+        /refused|Could ?n.t connect|Failed to connect/,
+      );
+    });
+
     test("falls back to endpoints that serve while they terminate", async () => {
-      const last = { ready: false, serving: true, terminating: true };
+      const last = { ready: false, serving: undefined, terminating: true };
       await put(service("ending", { clusterIP: "10.96.0.18", ports: [http] }), [
         pod(0, last),
         pod(1),

@@ -1,4 +1,5 @@
 // Which changes make kube-proxy sync, and with what. resync.test.ts covers its use of nft.
+
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
@@ -10,6 +11,7 @@ import { freePort } from "../testing/ports.ts";
 import { NftablesProxier } from "./nftables-proxier.ts";
 import { KubeProxy, type ProxyOptions } from "./proxy.ts";
 import { service, slice } from "./testing.ts";
+import { nodeIPsOf } from "./topology.ts";
 
 const ZONE = "topology.kubernetes.io/zone";
 const web = service("web", { clusterIP: "10.96.0.1", ports: [{ port: 80, nodePort: 30080 }] });
@@ -69,7 +71,10 @@ async function start(options?: Partial<ProxyOptions>) {
 }
 
 const events = () =>
-  api.all<core.Event>(coreEvents).map(({ reason, count }) => `${reason} ${count}`);
+  api
+    .all<core.Event>(coreEvents)
+    .filter(({ reason }) => reason !== "Starting")
+    .map(({ reason, count }) => `${reason} ${count}`);
 const annotate = (annotations: object) =>
   resource(api, services, "default").patch("web", "merge", { metadata: { annotations } });
 
@@ -264,3 +269,60 @@ test.each(["prepare", "apply", "resync"] as const)(
     ).toEqual(counts[step]);
   },
 );
+
+test("records the Event Starting for its Node", async () => {
+  await start();
+  expect(api.all<core.Event>(coreEvents)).toMatchObject([
+    { reason: "Starting", type: "Normal", involvedObject: { kind: "Node", name: "n1" } },
+  ]);
+});
+
+test("network programming latency counts a change once, and no deletion", async () => {
+  const { proxy, synced } = await start();
+  const slices = resource(api, endpointSlices, "default");
+  const made = slice("web", [{ ip: "10.0.0.1" }], [{ port: 80 }]);
+  made.metadata.annotations = {
+    "endpoints.kubernetes.io/last-change-trigger-time": new Date(clock.now()).toISOString(),
+  };
+  await slices.create(made);
+  await slices.patch(made.metadata.name!, "merge", { metadata: { labels: { a: "b" } } });
+  await slices.delete(made.metadata.name!);
+  await synced();
+  expect(proxy.metrics.text()).toContain(
+    "kubeproxy_network_programming_duration_seconds_count 1\n",
+  );
+});
+
+test.each([
+  [["203.0.113.0/24"], ["NodePortsUnserved"]],
+  [["primary"], ["NodePortsUnserved"]],
+  [["203.0.113.0/24", "localhost"], []],
+  [[], []],
+])(
+  "--nodeport-addresses=%p on a Node without addresses has the findings %p",
+  async (nodeportAddresses, codes) => {
+    const { proxy } = await start({ nodeportAddresses });
+    expect<string[]>(proxy.findings.map(({ code }) => code)).toEqual(codes);
+  },
+);
+
+test("a requested health address that is in use is a finding", async () => {
+  using other = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const health = [{ host: "127.0.0.1", port: other.port, flag: "healthz-bind-address" }];
+  const { proxy } = await start({ status: { health, status: [] } });
+  expect(proxy.findings).toEqual([
+    { code: "ProxyPortInUse", detail: expect.stringContaining(`address=127.0.0.1:${other.port}`) },
+  ]);
+});
+
+test("a Node's ExternalIP stands in for a missing InternalIP of its family", () => {
+  const addresses = [
+    { type: "ExternalIP", address: "192.0.2.1" },
+    { type: "ExternalIP", address: "fd00::2" },
+    { type: "InternalIP", address: "fd00::1" },
+  ];
+  expect(nodeIPsOf({ metadata: {}, status: { addresses } } as core.Node, "::")).toEqual([
+    "fd00::1",
+    "192.0.2.1",
+  ]);
+});

@@ -17,11 +17,10 @@ import type { ApiTransport } from "../client/transport.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
 import { hasMirroredLoopback } from "../network/mirrored-loopback.ts";
 import type { PortClaims } from "../network/port-claims.ts";
-import type { Component } from "../platform/component.ts";
+import type { Component, ComponentFinding } from "../platform/component.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import type { HttpServer } from "../platform/runtime/serve-http.ts";
 import { backoffDelay } from "../platform/time/backoff.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 import { TokenBucket } from "../platform/time/token-bucket.ts";
@@ -29,9 +28,10 @@ import { applyConntrackSettings } from "./conntrack-sysctls.ts";
 import { deleteTables } from "./family-table.ts";
 import { HealthChecks, healthCheckHosts, healthCheckOf } from "./health-checks.ts";
 import { annotationError } from "./load-balancing.ts";
-import { Metrics } from "./metrics.ts";
+import { Metrics, newTriggerTime } from "./metrics.ts";
 import { removeLocalReplyRoute } from "./mirrored.ts";
 import { NftablesProxier } from "./nftables-proxier.ts";
+import { nodePortProblem } from "./own-addresses.ts";
 import type { NetworkOptions, Proxier } from "./proxier.ts";
 import { proxyOptions } from "./settings.ts";
 import { SharedPorts } from "./shared-ports.ts";
@@ -39,6 +39,7 @@ import {
   isNodeTerminating,
   type ProxyStatus,
   type StatusAddresses,
+  type StatusServer,
   serveStatus,
 } from "./status.ts";
 import { SyncHealth } from "./sync-health.ts";
@@ -91,8 +92,6 @@ const POLL_PERIOD = 1_000;
 /** Milliseconds between attempts to claim a port that another cluster on this machine is using. */
 const CONFLICT_PERIOD = 2_000;
 
-const TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time";
-
 const proxiers = { nftables: NftablesProxier, userspace: UserspaceProxier };
 
 export class KubeProxy implements Component, ProxyStatus {
@@ -113,7 +112,7 @@ export class KubeProxy implements Component, ProxyStatus {
   #localNode: LocalNode;
   #podCidrs: readonly string[] = [];
   #isNodeTerminating = false;
-  #status: readonly Pick<HttpServer, "stop">[] = [];
+  #status: readonly StatusServer[] = [];
   readonly #dirty = new Set<string>();
   readonly #removeHandlers: (() => void)[] = [];
   #triggerTimes: number[] = [];
@@ -216,8 +215,8 @@ export class KubeProxy implements Component, ProxyStatus {
         delete: (s) => this.#serviceChanged(s),
       }),
       sliceInformer.on({
-        add: (s) => this.#sliceChanged(s),
-        update: (before, s) => this.#sliceChanged(s, before),
+        add: (s) => this.#sliceWritten(s),
+        update: (before, s) => this.#sliceWritten(s, before),
         delete: (s) => this.#sliceChanged(s),
       }),
       nodeInformer.on({
@@ -248,6 +247,26 @@ export class KubeProxy implements Component, ProxyStatus {
     const { setSysctl } = this.#options;
     if (setSysctl) applyConntrackSettings(this.#options, setSysctl, this.#log);
     this.#scheduleResync();
+    this.#announce(nodeInformer.lister.size > 0);
+  }
+
+  #announce(hasNode: boolean): void {
+    const { nodeName, nodeportAddresses } = this.#options;
+    const node = { kind: "Node", name: nodeName, uid: nodeName };
+    this.#events.event(node, "Normal", "Starting", "", { action: "StartKubeProxy" });
+    // The kubelet may still be registering it, but a wrong name breaks every Local traffic policy.
+    if (!hasNode) this.#log.info("The Node does not exist yet", { node: nodeName });
+    const problem = hasNode && nodePortProblem(nodeportAddresses, this.#localNode.addresses);
+    if (problem) this.#log.warn(problem);
+  }
+
+  get findings(): ComponentFinding[] {
+    const findings = this.#status.flatMap((server): ComponentFinding[] => {
+      const detail = server.problem?.();
+      return detail ? [{ code: "ProxyPortInUse", detail }] : [];
+    });
+    const detail = nodePortProblem(this.#options.nodeportAddresses, this.#localNode.addresses);
+    return detail ? [...findings, { code: "NodePortsUnserved", detail }] : findings;
   }
 
   notReady(): string | undefined {
@@ -340,10 +359,14 @@ export class KubeProxy implements Component, ProxyStatus {
     this.#markDirty(keyOf(service));
   }
 
+  #sliceWritten(slice: discoveryV1.EndpointSlice, before?: discoveryV1.EndpointSlice): void {
+    const time = newTriggerTime(slice, before);
+    if (time !== undefined && this.#started) this.#triggerTimes.push(time);
+    this.#sliceChanged(slice, before);
+  }
+
   #sliceChanged(slice: discoveryV1.EndpointSlice, before?: discoveryV1.EndpointSlice): void {
     this.metrics.endpointsChanged();
-    const time = Date.parse(slice.metadata.annotations?.[TRIGGER_TIME] ?? "");
-    if (!Number.isNaN(time) && this.#started) this.#triggerTimes.push(time);
     for (const key of new Set([serviceKeyOf(slice), before && serviceKeyOf(before)]))
       if (key) this.#markDirty(key);
   }

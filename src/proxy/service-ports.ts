@@ -67,7 +67,7 @@ export const externalEndpoints = (p: ServicePort): Endpoint[] =>
 
 /** A Service or slice with one of these labels, of any value, is not proxied. */
 const skipLabels = ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"];
-const isSkipped = ({ metadata }: coreV1.Service | discoveryV1.EndpointSlice) =>
+export const isSkipped = ({ metadata }: coreV1.Service | discoveryV1.EndpointSlice) =>
   skipLabels.some((label) => metadata.labels?.[label] !== undefined);
 
 /**
@@ -86,11 +86,14 @@ interface Candidate extends Endpoint {
   ready: boolean;
   /** Terminating but still serving. Used only if no endpoint is ready (KEP-1669). */
   servingTerminating: boolean;
+  /** Whether it keeps its UDP flows. */
+  keepsFlows: boolean;
   hints: discoveryV1.EndpointHints | undefined;
 }
 
-const rankOf = ({ ready, servingTerminating }: Candidate): number =>
-  ready ? 2 : Number(servingTerminating);
+/** Of two entries for one endpoint, the more usable one counts, and then the local one. */
+const rankOf = ({ ready, servingTerminating, local }: Candidate): number =>
+  2 * (ready ? 2 : Number(servingTerminating)) + Number(local);
 
 const endpointOf = ({ ip, port, local }: Candidate): Endpoint => ({ ip, port, local });
 
@@ -112,13 +115,14 @@ function candidates(
       const [ip] = addressesOf(family, addresses.slice(0, 1));
       if (!ip) continue;
       const ready = conditions?.ready ?? true;
-      const serving = conditions?.serving ?? ready;
+      const servingTerminating = (conditions?.serving ?? true) && conditions?.terminating === true;
       const candidate = {
         ip,
         port,
         local: nodeName === node,
         ready,
-        servingTerminating: serving && (conditions?.terminating ?? false),
+        servingTerminating,
+        keepsFlows: ready || servingTerminating || conditions?.serving === true,
         hints,
       };
       const before = found.get(`${ip}:${port}`);
@@ -205,7 +209,7 @@ export function servicePorts(
       isGateway: metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined,
       cluster: usableEndpoints(all, (ready) => filterByHints(ready, localNode)),
       local: usableEndpoints(all.filter((e) => e.local)),
-      serving: protocol === "UDP" ? all.filter((e) => rankOf(e) > 0).map(endpointOf) : undefined,
+      serving: protocol === "UDP" ? all.filter((e) => e.keepsFlows).map(endpointOf) : undefined,
     };
   });
 }

@@ -98,3 +98,19 @@ test("a requested address that is in use is logged, and served once it is free",
   ]);
   expect((await fetch(`http://${host}:${port}/livez`)).status).toBe(200);
 });
+
+test("/healthz of an ineligible node still shows that each family's rules are healthy", async () => {
+  const [, body] = await request(handleHealthRequest, "/healthz", { isNodeTerminating: true });
+  expect(JSON.parse(body)).toMatchObject({
+    healthy: true,
+    nodeEligible: false,
+    status: { IPv4: { healthy: true }, IPv6: { healthy: true } },
+  });
+});
+
+test("/metrics/slis counts the pings of the metrics address", async () => {
+  expect(await request(handleStatusRequest, "/healthz/ping")).toEqual([200, "ok"]);
+  expect((await request(handleStatusRequest, "/metrics/slis"))[1]).toContain(
+    'kubernetes_healthcheck{name="ping",type="healthz"} 1',
+  );
+});

@@ -288,7 +288,12 @@ export function proxyBase(options: TableOptions): NftBase {
       {
         name: "filter-input",
         hook: "filter hook input priority filter",
-        rules: [`ct state new ${nodePorts} @no-endpoint-nodeports`],
+        rules: [
+          `ct state new ${nodePorts} @no-endpoint-nodeports`,
+          // An external IP may be the node's own. Without endpoints, a program on the same port must not
+          // get the Service's clients.
+          `ct state new ct status & dnat == 0 ${serviceKey} vmap @no-endpoint-services`,
+        ],
       },
       {
         name: "filter-forward",

@@ -35,11 +35,19 @@ export function filterByHints<E extends Hinted>(
   return ready;
 }
 
-/** A node's InternalIPs. A `bindAddress` other than the wildcard replaces those of its family. */
+/**
+ * A node's InternalIPs, or its ExternalIPs of a family without one. A `bindAddress` other than the
+ * wildcard replaces those of its family.
+ */
 export function nodeIPsOf({ status }: coreV1.Node, bindAddress: string): string[] {
-  const internal = (status?.addresses ?? [])
-    .filter(({ type }) => type === "InternalIP")
-    .map(({ address }) => address);
-  if (bindAddress === "0.0.0.0" || bindAddress === "::") return internal;
-  return [bindAddress, ...internal.filter((ip) => ip.includes(":") !== bindAddress.includes(":"))];
+  const ofType = (wanted: string): string[] =>
+    (status?.addresses ?? []).filter(({ type }) => type === wanted).map(({ address }) => address);
+  const withOtherFamilies = (first: string[], rest: string[]): string[] => [
+    ...first,
+    ...rest.filter((ip) => first.every((each) => each.includes(":") !== ip.includes(":"))),
+  ];
+  const all = withOtherFamilies(ofType("InternalIP"), ofType("ExternalIP"));
+  return bindAddress === "0.0.0.0" || bindAddress === "::"
+    ? all
+    : withOtherFamilies([bindAddress], all);
 }

@@ -111,6 +111,16 @@ export const problemKinds = {
     message: (_, edit) => edit,
     remedy: () => "correct the edit, or undo it",
   },
+  ProxyPortInUse: {
+    severity: "warning",
+    message: (node, why) => `kube-proxy on node ${node} cannot listen on ${why}`,
+    remedy: () => "free that port, or choose another; kube-proxy retries every 5 s",
+  },
+  NodePortsUnserved: {
+    severity: "warning",
+    message: (node, why) => `node ${node} serves no NodePorts: ${why}`,
+    remedy: () => "compare that setting of kube-proxy with the output of 'ip address'",
+  },
   TierMissing: {
     severity: "warning",
     message: (_, policies) =>

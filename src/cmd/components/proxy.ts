@@ -75,7 +75,7 @@ export const proxyCommand = (
       const overrides = proxyOverridesOf(o, settings);
       if (process.getuid?.() !== 0)
         throw needsRoot("kube-proxy needs root to change the kernel's tables");
-      const { handleHealthRequest, handleStatusRequest, cleanup } = await import(
+      const { dualStackHost, handleHealthRequest, handleStatusRequest, cleanup } = await import(
         "../../proxy/mod.ts"
       );
       if (o.cleanup) {
@@ -100,7 +100,7 @@ export const proxyCommand = (
       const podCidrs = o["cluster-cidr"].map((cidr) =>
         parseFlagValue("cluster-cidr", cidr, () => formatNetwork(parseNetwork(cidr))),
       );
-      const nodeName = o["hostname-override"] || nodeNameOf();
+      const nodeName = o["hostname-override"].trim().toLowerCase() || nodeNameOf();
       const options: ProxyOptions = {
         transport: await clusterTransport(o, userAgentOf("kube-proxy", settings.kubernetesVersion)),
         nodeName,
@@ -120,6 +120,7 @@ export const proxyCommand = (
       const addressOf = (name: "metrics" | "healthz") => ({
         flag: `${name}-bind-address`,
         ...listenAddressOf(o, name),
+        host: dualStackHost(listenAddressOf(o, name).host),
         retries: !o["bind-address-hard-fail"],
       });
       return runWithHealth(

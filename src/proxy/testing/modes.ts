@@ -14,6 +14,8 @@ const nftablesOnly: Readonly<Record<string, string>> = {
   "does not expose loopback listeners to other machines":
     "it does not set route_localnet, and so needs no rule against that",
   "recreates the table after another program changes or deletes it": NO_TABLE,
+  "keeps the clients of a Service without endpoints from a program on the node's external IP":
+    "the program keeps its port",
   "leaves nothing of a service that is deleted": NO_TABLE,
   "either table is recreated after it is deleted, and cleanup removes both": NO_TABLE,
   "nft can list the table, as the periodic check does": NO_TABLE,

@@ -79,6 +79,8 @@ const cases: Record<ProblemCode, Case> = {
   WebhookFailing: { hasNoCommand: true },
   ApiServiceUnavailable: MACHINE_FAULTS,
   EditIgnored: MACHINE_FAULTS,
+  ProxyPortInUse: { hasNoCommand: true },
+  NodePortsUnserved: { hasNoCommand: true },
   TierMissing: MACHINE_FAULTS,
   UplinkStopped: MACHINE_FAULTS,
   PodStartFailing: {},
