@@ -3,7 +3,11 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
-import { isWaitingForVolume, provisionedVolume } from "../api/rules/local-volumes.ts";
+import {
+  isWaitingForVolume,
+  provisionedVolume,
+  RECLAIM_FINALIZER,
+} from "../api/rules/local-volumes.ts";
 import { volumeAnnotations } from "../api/rules/volumes.ts";
 import { localVolumes, type VolumeType } from "./volume-types.ts";
 
@@ -58,6 +62,9 @@ export function volumeFor(
 ): core.PersistentVolume {
   const { metadata, spec } = provisionedVolume(claim, storageClass, type.provisioner);
   if (type.isShared) return { metadata, spec: { ...spec, ...type.source(path) } };
+  // kind's provisioner has no finalizer.
+  if (type === localVolumes && spec.persistentVolumeReclaimPolicy === "Delete")
+    metadata.finalizers = [RECLAIM_FINALIZER];
   return {
     metadata,
     spec: {
@@ -77,6 +84,11 @@ export function volumeFor(
     },
   };
 }
+
+/** Whether the PV's directory outlasts it: the PV is retained, or was deleted without a claim. */
+export const keepsData = ({ metadata, spec }: core.PersistentVolume): boolean =>
+  spec.persistentVolumeReclaimPolicy !== "Delete" ||
+  (metadata.deletionTimestamp !== undefined && !spec.claimRef?.uid);
 
 /**
  * Whether the PV's path is `root`/NAME. Only such directories are deleted, so that permission to

@@ -124,7 +124,8 @@ async function createVolume(
   const volume = volumeFor(claim, storageClass, on, path, type);
   await api.create(persistentVolumes, {
     ...volume,
-    metadata: { ...volume.metadata, name: "pvc-1" },
+    // As in 0.8.0. provisioner.test.ts has volumes with the finalizer.
+    metadata: { ...volume.metadata, name: "pvc-1", finalizers: undefined },
     status: { phase },
   });
   return path;

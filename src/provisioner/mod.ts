@@ -8,9 +8,15 @@ import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { toBytes } from "../api/quantity.ts";
-import { expandedSize, shouldDelete, volumeName } from "../api/rules/local-volumes.ts";
+import {
+  expandedSize,
+  hasReclaimFinalizer,
+  RECLAIM_FINALIZER,
+  shouldDelete,
+  volumeName,
+} from "../api/rules/local-volumes.ts";
 import { isClaimed, storageClassOf } from "../api/rules/volumes.ts";
-import { ignoreNotFound, isAlreadyExists } from "../api/status.ts";
+import { ignoreNotFound, isAlreadyExists, isConflict } from "../api/status.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import {
@@ -31,6 +37,7 @@ import { removeTree } from "../platform/remove-tree.ts";
 import {
   isOnNode,
   isProvisionedUnder,
+  keepsData,
   quotaProjectId,
   shouldProvision,
   unsupportedReason,
@@ -174,11 +181,10 @@ export class Provisioner implements Component {
         .for(persistentVolumes)
         .lister.get(key.slice(VOLUME_KEY_PREFIX.length));
       const pool = volume && (await this.#poolOf(volume));
-      if (pool)
-        await (shouldDelete(volume)
-          ? this.#delete(pool, volume)
-          : this.#annotatePath(pool, volume));
-      return;
+      if (!pool) return;
+      if (shouldDelete(volume)) return this.#delete(pool, volume);
+      if (keepsData(volume)) await this.#removeFinalizer(volume);
+      return this.#annotatePath(pool, volume);
     }
     const claim = this.#informers
       .for(persistentVolumeClaims)
@@ -287,15 +293,27 @@ export class Provisioner implements Component {
     if (isClaimed(live, this.#informers.for(persistentVolumeClaims).lister)) return;
     await this.#removeDirectory(pool, volume);
     if (this.#hasOnlyDirectories(pool) && !volume.spec.nodeAffinity) return;
+    await this.#removeFinalizer(live);
     await transport
       .delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } })
       .catch(ignoreNotFound);
     this.#log.info("Deleted volume", { volume: name });
   }
 
+  /** After a conflict, the PV's change syncs it again. */
+  async #removeFinalizer(volume: core.PersistentVolume): Promise<void> {
+    if (!hasReclaimFinalizer(volume)) return;
+    const { name, resourceVersion } = volume.metadata;
+    const finalizers = volume.metadata.finalizers!.filter((each) => each !== RECLAIM_FINALIZER);
+    const patch = { metadata: { finalizers, resourceVersion } };
+    await this.#options.transport
+      .patch({ ...persistentVolumes, name: name! }, "merge", patch)
+      .catch((error: unknown) => isConflict(error) || ignoreNotFound(error));
+  }
+
   /**
-   * A PV that was deleted before its PVC vanishes as soon as it is released, often before `#delete`
-   * gets to it. A finalizer would prevent that, but would hold the PV forever once its node is gone.
+   * Without the finalizer, as from 0.8.0 and earlier, a PV that was deleted before its PVC vanishes
+   * as soon as it is released, often before `#delete` gets to it.
    */
   async #deleteLeftData(name: string): Promise<void> {
     const last = this.#deletedVolumes.get(name);

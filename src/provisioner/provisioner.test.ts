@@ -76,7 +76,16 @@ async function cluster() {
       const c = await claims.get(name);
       return c.status?.phase === "Bound" && c;
     });
-  return { root, api, manager, claims, claim, bound, volumes: resource(api, persistentVolumes) };
+  return {
+    root,
+    api,
+    manager,
+    provisioner,
+    claims,
+    claim,
+    bound,
+    volumes: resource(api, persistentVolumes),
+  };
 }
 
 test("a PVC for this node gets a world-writable directory, which is deleted with it", async () => {
@@ -90,6 +99,41 @@ test("a PVC for this node gets a world-writable directory, which is deleted with
   await claims.delete("data");
   await until("the volume to go", async () => (await volumes.list()).items.length === 0);
   expect(existsSync(directory)).toBe(false);
+});
+
+/** Deletes a PV and then its PVC while the node is down. */
+async function deleteVolumeFirst() {
+  const all = await cluster();
+  const { root, provisioner, claims, claim, bound, volumes } = all;
+  await claim("data", "one");
+  const name = (await bound("data")).spec.volumeName!;
+  await provisioner.stop();
+  await volumes.delete(name);
+  await claims.delete("data");
+  await until("the release", async () => (await volumes.get(name)).status?.phase === "Released");
+  const isGone = async () => (await volumes.list()).items.length === 0;
+  return { ...all, name, directory: join(root, name), isGone };
+}
+
+test.each(["Delete", "Retain"])(
+  "a PV that is deleted before its PVC waits for its node, which then applies the policy %s",
+  async (persistentVolumeReclaimPolicy) => {
+    const { root, api, name, directory, isGone } = await deleteVolumeFirst();
+    const spec = { persistentVolumeReclaimPolicy };
+    await api.patch({ ...persistentVolumes, name }, "merge", { spec });
+    const restarted = new Provisioner({ transport: api, nodeName: "one", root });
+    ends.unshift(() => restarted.stop());
+    await restarted.start();
+    await until("the volume to go", isGone);
+    expect(existsSync(directory)).toBe(persistentVolumeReclaimPolicy === "Retain");
+  },
+);
+
+test("a deleted PV does not wait for a Node that is gone", async () => {
+  const { api, directory, isGone } = await deleteVolumeFirst();
+  await api.delete({ ...nodes, name: "one" });
+  await until("the volume to go", isGone);
+  expect(existsSync(directory)).toBe(true);
 });
 
 test("a PV whose status wrongly says Released keeps its data until its PVC is deleted", async () => {

@@ -7,6 +7,9 @@ import { storageClassOf, volumeAnnotations } from "./volumes.ts";
 
 export const LOCAL_PROVISIONER = "kubun.dev/local";
 
+/** Keeps a PV until its directory is deleted, which needs its node to be up. */
+export const RECLAIM_FINALIZER = "external-provisioner.volume.kubernetes.io/finalizer";
+
 /** No such directory exists, so a real node refuses to mount a simulated volume. */
 export const SIMULATED_VOLUMES_DIR = "/simulated-volumes/";
 
@@ -75,6 +78,10 @@ export function provisionedVolume(
 
 export const shouldDelete = ({ spec, status }: core.PersistentVolume): boolean =>
   status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
+
+export const hasReclaimFinalizer = ({ metadata }: core.PersistentVolume): boolean =>
+  metadata.annotations?.[volumeAnnotations.provisionedBy] === LOCAL_PROVISIONER &&
+  Boolean(metadata.finalizers?.includes(RECLAIM_FINALIZER));
 
 /** The PVC's requested size, if it exceeds the PV's capacity. */
 export function expandedSize(

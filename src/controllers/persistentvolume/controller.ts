@@ -14,6 +14,7 @@ import {
 import { ignoreNotFound } from "../../api/status.ts";
 import {
   keyOf,
+  nodes,
   persistentVolumeClaims,
   persistentVolumes,
   pods,
@@ -31,7 +32,7 @@ import { Expectations } from "../framework/expectations.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { remove, type Write } from "../framework/write.ts";
 import { syncClaim } from "./claim.ts";
-import { failVolume, hostPathToDelete, syncVolume } from "./volume.ts";
+import { abandonVolume, failVolume, hostPathToDelete, syncVolume, waitsForNode } from "./volume.ts";
 
 /** In milliseconds. Upstream syncs every PVC and PV this often. */
 const MAX_RETRY_DELAY = 15_000;
@@ -57,6 +58,7 @@ export function persistentVolumeBinder(
   const volumes = ctx.informers.for(persistentVolumes);
   const classes = ctx.informers.for(storageClasses);
   const allPods = ctx.informers.for(pods);
+  const allNodes = ctx.informers.for(nodes);
   for (const [name, values] of Object.entries(volumeIndexes)) volumes.addIndex(name, values);
   claims.addIndex("requested volume", ({ spec }) => (spec.volumeName ? [spec.volumeName] : []));
   claims.addIndex("waiting by class", (c) => (c.spec.volumeName ? [] : [storageClassOf(c)]));
@@ -119,6 +121,8 @@ export function persistentVolumeBinder(
       const cached = volumes.lister.get(key.slice(VOLUME.length));
       if (!cached) return;
       const volume = latest(cached);
+      const abandoning = waitsForNode(volume) ? abandonVolume(volume, allNodes.lister.list()) : [];
+      if (abandoning.length > 0) return executeWrites(key, abandoning);
       const claim = await getClaim(volume);
       const directory = hostPathToDelete(volume, claim);
       if (directory === undefined) return executeWrites(key, syncVolume(volume, claim));
@@ -179,6 +183,11 @@ export function persistentVolumeBinder(
     delete: (v) => {
       expectations.forget(v.metadata.uid!);
       if (v.spec.claimRef) queue.add(CLAIM + claimKey(v));
+    },
+  });
+  allNodes.on({
+    delete: () => {
+      for (const volume of volumes.lister.list()) if (waitsForNode(volume)) enqueueVolume(volume);
     },
   });
   // A PVC reports the pods that it waits for, unless they are scheduled right away.

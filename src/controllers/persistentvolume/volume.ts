@@ -2,7 +2,8 @@
 // syncVolume).
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { hasVolumeMode, volumeAnnotations } from "../../api/rules/volumes.ts";
+import { hasReclaimFinalizer, RECLAIM_FINALIZER } from "../../api/rules/local-volumes.ts";
+import { hasVolumeMode, volumeAnnotations, volumeMatchesNode } from "../../api/rules/volumes.ts";
 import { persistentVolumeClaims, persistentVolumes } from "../../client/resources.ts";
 import { event, update, updateStatus, type Write } from "../framework/write.ts";
 
@@ -38,6 +39,18 @@ export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | u
   // A user pre-bound the PV, so clear only the UID.
   const { uid: _, ...reserved } = ref;
   return [update(persistentVolumes, { ...volume, spec: { ...volume.spec, claimRef: reserved } })];
+}
+
+/** Whether the deletion of a PV waits for the provisioner of its node. */
+export const waitsForNode = (volume: Volume): boolean =>
+  volume.metadata.deletionTimestamp !== undefined && hasReclaimFinalizer(volume);
+
+/** Lets a deleted local PV go if its Node is gone, because no provisioner would. */
+export function abandonVolume(volume: Volume, nodes: readonly core.Node[]): Write[] {
+  if (volume.status?.phase === "Bound" || nodes.some((node) => volumeMatchesNode(volume, node)))
+    return [];
+  const finalizers = volume.metadata.finalizers!.filter((name) => name !== RECLAIM_FINALIZER);
+  return [update(persistentVolumes, { ...volume, metadata: { ...volume.metadata, finalizers } })];
 }
 
 /** The PV is reserved for a PVC that can never use it. */
