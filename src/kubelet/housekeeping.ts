@@ -1,5 +1,8 @@
 // The periodic work that keeps a node usable: log rotation, image garbage collection and eviction.
 
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { isTerminal } from "../api/rules/pods.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import { onClockStep } from "../platform/time/wall-clock.ts";
 import { EvictionManager } from "./eviction/manager.ts";
 import { ImageCollector } from "./images/collector.ts";
@@ -8,6 +11,7 @@ import { type Threshold, withAllocatable } from "./model/thresholds.ts";
 import type { NodeAgent } from "./node/agent.ts";
 import type { nodeResources } from "./node/resources.ts";
 import type { KubeletOptions } from "./options.ts";
+import { removeAllContainers } from "./pod/collect.ts";
 import type { PodContext } from "./pod/context.ts";
 import type { PodManager } from "./pod/manager.ts";
 import type { KubeletSettings } from "./settings.ts";
@@ -25,6 +29,9 @@ export interface Housekeeping {
   stop(): void;
 }
 
+/** Milliseconds for which finished pods that are slow to clean up may delay an eviction. */
+const MAX_RECLAIM_WAIT = 10_000;
+
 export function startHousekeeping(
   o: KubeletOptions & KubeletSettings,
   { context, manager, node, resources, thresholds }: HousekeepingParts,
@@ -39,8 +46,17 @@ export function startHousekeeping(
     maxFiles: o.containerLogMaxFiles,
     period: o.containerLogMonitorInterval,
   });
-  const collector = new ImageCollector(cri, context.images, o, log, clock);
-  context.images.makeRoom = (isFull) => collector.makeRoom(manager.activePods, isFull);
+  const activePods = (): coreV1.Pod[] => manager.activePods;
+  const warn = (reason: string, message: string): void => node.warn(reason, message);
+  const collector = new ImageCollector(cri, context.images, { ...o, activePods, warn }, log, clock);
+  context.images.makeRoom = (isFull) => collector.makeRoom(isFull);
+  let isStopped = false;
+  const freeDiskOf = async (pod: coreV1.Pod): Promise<void> => {
+    await manager.waitForCleanup(pod);
+    // Without its containers and its final status, a restarted kubelet would run the pod again.
+    await context.statuses.waitForFlush(pod.metadata.uid!);
+    if (!isStopped) await removeAllContainers(context, pod.metadata.uid!);
+  };
   const eviction = new EvictionManager({
     context,
     thresholds: resources.isEnforced ? withAllocatable(thresholds) : thresholds,
@@ -50,11 +66,20 @@ export function startHousekeeping(
     watchesMemory: o.kernelMemcgNotification,
     memoryForPods: resources.memoryForPods,
     isOnTrial: o.isOnTrial,
-    activePods: () => manager.activePods,
-    killPod: (pod, why) => manager.terminate(pod, why),
-    reclaimDisk: () => collector.removeUnused(),
+    activePods,
+    killPod(pod, why) {
+      manager.terminate(pod, why);
+      return freeDiskOf(pod);
+    },
+    async reclaimDisk() {
+      const finished = manager.pods.filter(
+        (pod) => isTerminal(pod) && pleg.get(pod.metadata.uid!).containers.length > 0,
+      );
+      await waitAtMost(Promise.allSettled(finished.map(freeDiskOf)), MAX_RECLAIM_WAIT, clock);
+      await collector.removeUnused();
+    },
     onConditionsChanged: () => void node.update(),
-    warn: (reason, message) => node.warn(reason, message),
+    warn,
     log: log,
   });
   const periodic = [rotation, collector, eviction, ...(context.topology ? [context.topology] : [])];
@@ -67,6 +92,7 @@ export function startHousekeeping(
   return {
     eviction,
     stop() {
+      isStopped = true;
       for (const work of periodic) work.stop();
       clockWatch.cancel();
     },

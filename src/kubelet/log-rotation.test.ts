@@ -24,6 +24,11 @@ test("keeps as many files as asked, the older ones compressed", () => {
   });
 });
 
+test("a file that is already compressed does not count twice", () => {
+  const files = ["0.log.1.gz", "0.log.2", "0.log.2.gz"];
+  expect(planRotation(files, 4)).toEqual({ remove: ["0.log.2"], compress: [] });
+});
+
 test("a full log is rotated, and a log is reopened after an interrupted rotation", async () => {
   const path = (name: string) => join(dir, `${name}.log`);
   const containers = ["full", "short", "lost"].map((name) =>

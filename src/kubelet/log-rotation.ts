@@ -14,7 +14,7 @@ export interface LogRotationOptions {
   cri: Cri;
   pleg: Pleg;
   log: Logger;
-  /** The size in bytes at which a log is rotated. */
+  /** The size in bytes at which a log is rotated. With a negative one, none is. */
   maxSize: number;
   maxFiles: number;
   /** Milliseconds between checks. */
@@ -45,8 +45,12 @@ export function planRotation(
   // `maxFiles` also includes two files that are not in `rotated`: the log that is about to be
   // rotated, and its replacement.
   const keep = Math.max(0, maxFiles - 2);
-  const remove = rotated.slice(0, Math.max(0, rotated.length - keep));
-  return { remove, compress: rotated.slice(remove.length).filter((f) => !f.endsWith(".gz")) };
+  // A kubelet that was killed right after a compression has left both forms.
+  const { copy = [], file = [] } = Object.groupBy(rotated, (name) =>
+    rotated.includes(`${name}.gz`) ? "copy" : "file",
+  );
+  const excess = file.splice(0, Math.max(0, file.length - keep));
+  return { remove: [...copy, ...excess], compress: file.filter((f) => !f.endsWith(".gz")) };
 }
 
 async function compress(path: string): Promise<void> {
@@ -71,6 +75,7 @@ export class LogRotation {
   }
 
   start(): void {
+    if (this.#o.maxSize < 0) return;
     this.#timer = every(this.#o.clock, this.#o.period, () => this.rotateAll(), UNREF);
   }
 

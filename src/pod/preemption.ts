@@ -27,6 +27,8 @@ export interface AdmissionDecision {
   failure?: AdmissionFailure | undefined;
   /** The pod fits once these have stopped. */
   victims?: coreV1.Pod[];
+  /** With `victims`, the first resource that the pod lacks. */
+  lacking?: string;
 }
 
 /** The amount that is still missing of each resource. */
@@ -102,7 +104,8 @@ export function decideAdmission(
   );
   const candidates = others.filter((other) => mayPreempt(pod, other)).map(candidateOf);
   const unmet = deficitWithout(deficit, candidates);
-  if (unmet.length === 0) return { victims: chooseVictims(candidates, deficit) };
+  if (unmet.length === 0)
+    return { victims: chooseVictims(candidates, deficit), lacking: deficit[0]?.[0] };
   const list = unmet.map(([name, amount]) => `(res: ${name}, q: ${amount}), `).join("");
   return {
     failure: {

@@ -50,7 +50,7 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[], options: Partial<Evic
     enforceStorageLimits: true,
     memoryForPods: 1,
     activePods: () => pods,
-    killPod: (pod, why) => void ended.push([pod.metadata.name!, why]),
+    killPod: async (pod, why) => void ended.push([pod.metadata.name!, why]),
     reclaimDisk: async () => void warned.push("reclaimed"),
     onConditionsChanged: () => void warned.push("changed"),
     warn: (reason, message) => void warned.push(`${reason}: ${message}`),
@@ -95,6 +95,29 @@ test("a soft threshold allows a grace period, and disk pressure first reclaims u
   ]);
   expect(ended.map(([name, why]) => [name, why.grace])).toEqual([["a", 7]]);
   expect([...manager.evictions]).toEqual([["nodefs.available", 1]]);
+});
+
+test("the next pod is evicted only once the last one has freed its resources", async () => {
+  const pods = [pod("a", 0), pod("b", 1)];
+  const cleanup = Promise.withResolvers<void>();
+  const killPod = (victim: coreV1.Pod): Promise<void> => {
+    pods.splice(pods.indexOf(victim), 1);
+    return cleanup.promise;
+  };
+  const hard: Threshold = { signal: "memory.available", value: ENDLESS, gracePeriod: 0 };
+  const { manager, clock } = node(pods, [hard], { killPod });
+  const pass = async (seconds: number): Promise<number> => {
+    for (let i = 0; i < seconds; i++) {
+      clock.advance(1000);
+      await nextTurn();
+    }
+    return pods.length;
+  };
+  manager.start();
+  expect(await pass(25)).toBe(1);
+  cleanup.resolve();
+  expect(await pass(3)).toBe(0);
+  manager.stop();
 });
 
 test("critical pods are never evicted", async () => {

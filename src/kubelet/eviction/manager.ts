@@ -40,8 +40,8 @@ export interface EvictionOptions {
   memoryForPods: number;
   /** The pods that hold node resources. */
   activePods(): readonly coreV1.Pod[];
-  /** Evicts a pod. */
-  killPod(pod: coreV1.Pod, why: TerminationCause): void;
+  /** Evicts a pod. Resolves when its memory and its disk space are free. */
+  killPod(pod: coreV1.Pod, why: TerminationCause): Promise<void>;
   /** Removes unused images and containers. */
   reclaimDisk(): Promise<void>;
   /** Called when the node's conditions change. */
@@ -75,8 +75,8 @@ export class EvictionManager {
   readonly #pressure: PressureTracker;
   #conditions: readonly coreV1.NodeConditionType[] = [];
   #imageFs: string | undefined;
-  /** Evicted pods that await cleanup. */
-  #evictedPods: readonly string[] = [];
+  /** The pods that the last check has evicted. */
+  #evictedPods: { isCleanedUp: boolean }[] = [];
   #evictedAt = 0;
   #timer: Timer | undefined;
   #stopped = false;
@@ -135,9 +135,8 @@ export class EvictionManager {
 
   async #tick(): Promise<void> {
     if (this.#o.isOnTrial?.()) return this.#scheduleTick(PERIOD);
-    const active = new Set(this.#o.activePods().map((pod) => pod.metadata.uid!));
     if (
-      this.#evictedPods.some((uid) => active.has(uid)) &&
+      this.#evictedPods.some(({ isCleanedUp }) => !isCleanedUp) &&
       this.#o.context.clock.elapsed() - this.#evictedAt < POD_CLEANUP_TIMEOUT
     )
       return this.#scheduleTick(POD_CLEANUP_POLL_PERIOD);
@@ -247,9 +246,19 @@ export class EvictionManager {
       return false;
     }
     recorder(this.#o.context, pod)("Warning", REASON, message, annotations);
-    this.#o.killPod(pod, { reason: REASON, message, grace, ...(disruption ? { disruption } : {}) });
+    const evicted = { isCleanedUp: false };
+    this.#o
+      .killPod(pod, { reason: REASON, message, grace, ...(disruption ? { disruption } : {}) })
+      .catch((error: unknown) =>
+        this.#o.log.warn("Eviction manager: failed to clean up a pod", {
+          err: formatRpcError(error),
+        }),
+      )
+      .finally(() => {
+        evicted.isCleanedUp = true;
+      });
     this.evictions.set(signal, (this.evictions.get(signal) ?? 0) + 1);
-    this.#evictedPods = [...this.#evictedPods, pod.metadata.uid!];
+    this.#evictedPods.push(evicted);
     this.#evictedAt = this.#o.context.clock.elapsed();
     return true;
   }

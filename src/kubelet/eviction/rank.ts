@@ -55,7 +55,8 @@ export function rankForEviction(usages: readonly PodUsage[], signal: Signal): Po
       return [
         usage,
         {
-          exceeds: used === undefined || (resource !== "pids" && used > requested),
+          // Nothing requests PIDs, so the priority decides.
+          exceeds: resource !== "pids" && (used === undefined || used > requested),
           beyond: used === undefined ? Infinity : used - requested,
         },
       ];

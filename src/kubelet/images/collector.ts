@@ -8,6 +8,7 @@ import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/
 import { imageNameError } from "../../pod/image-name.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
+import { metrics } from "../model/metrics.ts";
 import { fileSystemCapacity } from "../node/machine.ts";
 import type { ImageManager } from "./manager.ts";
 
@@ -31,28 +32,26 @@ export interface CollectorSettings {
   /** Milliseconds after which an unused image is always deleted; 0 disables this. */
   imageMaximumGCAge: number;
   clearLayerCache?: (() => Promise<void>) | undefined;
+  /** These keep their images, also those of volumes and of containers that do not exist yet. */
+  activePods?(): readonly coreV1.Pod[];
+  /** Records a Warning event for the Node. */
+  warn?(reason: string, message: string): void;
 }
 
-/**
- * Selects images to delete, least recently used first, until `bytes` are free. Skips images used
- * within `age` milliseconds.
- */
-export function selectImagesToDelete(
+interface Removal {
+  /** In bytes. */
+  freed: number;
+  count: number;
+  errors: string[];
+}
+
+/** Orders the images that were unused for `age` milliseconds, least recently used first. */
+export const deletionOrder = (
   candidates: readonly Candidate[],
-  bytes: number,
   now: number,
   age: number,
-): string[] {
-  const chosen: string[] = [];
-  let freed = 0;
-  for (const c of [...candidates].sort((a, b) => a.lastUsed - b.lastUsed)) {
-    if (freed >= bytes) break;
-    if (now - c.lastUsed < age) continue;
-    chosen.push(c.id);
-    freed += c.size;
-  }
-  return chosen;
-}
+): Candidate[] =>
+  candidates.filter((c) => now - c.lastUsed >= age).sort((a, b) => a.lastUsed - b.lastUsed);
 
 const imageNamesOf = ({ spec }: coreV1.Pod): string[] =>
   [
@@ -64,6 +63,8 @@ const imageNamesOf = ({ spec }: coreV1.Pod): string[] =>
 
 const isKept = ({ pinned, spec }: pb.Image): boolean =>
   pinned || spec?.annotations[KEEP_IMAGE_ANNOTATION] === "true";
+
+class NotEnoughImages extends Error {}
 
 export class ImageCollector {
   readonly #clock: Clock;
@@ -90,10 +91,22 @@ export class ImageCollector {
   }
 
   start(): void {
-    const collect = (): Promise<void> =>
-      this.collect().catch((error: unknown) =>
-        this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) }),
-      );
+    let hasFailed = false;
+    const collect = async (): Promise<void> => {
+      try {
+        await this.collect();
+        hasFailed = false;
+      } catch (error) {
+        const fields = { err: formatRpcError(error) };
+        // On a shared machine, the disk is mostly full of other files.
+        if (error instanceof NotEnoughImages)
+          this.#log.info("The image disk stays full", fields, 2);
+        else this.#log.warn("Image garbage collection failed", fields);
+        // As upstream, a single failure gets no Event.
+        if (hasFailed) this.#settings.warn?.("ImageGCFailed", formatRpcError(error));
+        hasFailed = true;
+      }
+    };
     this.#timer = every(this.#clock, PERIOD, collect, UNREF);
   }
 
@@ -101,42 +114,61 @@ export class ImageCollector {
     this.#timer?.cancel();
   }
 
-  /** Deletes unused images regardless of disk usage. */
+  /** Deletes unused images regardless of disk usage. Throws if some remain. */
   async removeUnused(): Promise<void> {
     await this.#settings.clearLayerCache?.();
-    await this.collect(this.#clock.elapsed(), true);
+    const { errors } = await this.#freeSpace(Number.POSITIVE_INFINITY);
+    if (errors.length > 0) throw new Error(errors.join(", "));
   }
 
-  async collect(now = this.#clock.elapsed(), all = false): Promise<void> {
+  /** Deletes the images that are too old, and others if the disk is too full. */
+  async collect(now = this.#clock.elapsed()): Promise<void> {
+    const { imageMinimumGCAge: minAge, imageMaximumGCAge: maxAge, warn } = this.#settings;
     this.#fileSystems = undefined;
     const candidates = await this.#findCandidates(now);
-    const bytes = all ? Number.POSITIVE_INFINITY : await this.#bytesToFree();
-    const age = all ? 0 : this.#settings.imageMinimumGCAge;
-    await this.#remove(selectImagesToDelete(candidates, bytes, now, age));
+    const expired = candidates.filter(({ lastUsed }) => maxAge > 0 && now - lastUsed > maxAge);
+    const byAge = await this.#remove(expired, Number.POSITIVE_INFINITY, "age");
+    const bytes = await this.#bytesToFree();
+    const others = candidates.filter((each) => !expired.includes(each));
+    const { freed, errors } = await this.#remove(
+      deletionOrder(others, now, minAge),
+      bytes,
+      "space",
+    );
+    errors.push(...byAge.errors);
+    if (errors.length > 0)
+      throw new Error(
+        `wanted to free ${bytes} bytes, but freed ${freed} bytes space with errors in image deletion: ${errors.join(", ")}`,
+      );
+    if (freed >= bytes) return;
+    const message = `Failed to garbage collect required amount of images. Attempted to free ${bytes} bytes, but only found ${freed} bytes eligible to free.`;
+    warn?.("FreeDiskSpaceFailed", message);
+    throw new NotEnoughImages(message);
   }
 
   /**
    * Makes room for a pull, whatever the images' age. Resolves with whether it has deleted any.
-   * @param pods keep their images, also those that no container uses yet
    * @param isFull deletes all unused images, because the size of the new one is unknown
    */
-  async makeRoom(pods: readonly coreV1.Pod[], isFull: boolean): Promise<boolean> {
+  async makeRoom(isFull: boolean): Promise<boolean> {
     if (this.#settings.imageGCHighThresholdPercent === 100) return false;
     try {
       const bytes = isFull ? Number.POSITIVE_INFINITY : await this.#bytesToFree();
       if (bytes === 0) return false;
-      const now = this.#clock.elapsed();
-      const candidates = await this.#findCandidates(now);
-      const needed = await this.#idsOf(pods.flatMap(imageNamesOf));
-      const unneeded = candidates.filter(({ id }) => !needed.has(id));
-      const chosen = selectImagesToDelete(unneeded, bytes, now, Number.NEGATIVE_INFINITY);
-      await this.#remove(chosen);
-      return chosen.length > 0;
+      const { count, errors } = await this.#freeSpace(bytes);
+      for (const err of errors) this.#log.warn("Image garbage collection failed", { err });
+      return count > 0;
     } catch (error) {
       this.#fileSystems = undefined;
       this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) });
       return false;
     }
+  }
+
+  async #freeSpace(bytes: number): Promise<Removal> {
+    const now = this.#clock.elapsed();
+    const candidates = await this.#findCandidates(now);
+    return this.#remove(deletionOrder(candidates, now, Number.NEGATIVE_INFINITY), bytes, "space");
   }
 
   async #idsOf(names: readonly string[]): Promise<Set<string | undefined>> {
@@ -155,22 +187,37 @@ export class ImageCollector {
     const excesses = this.#fileSystems.map(({ fsId }) => {
       if (!fsId?.mountpoint) return 0;
       const { total, available } = fileSystemCapacity(fsId.mountpoint);
-      const isHigh = total > 0 && 100 * (1 - available / total) >= high;
-      return isHigh ? total * (1 - low / 100) - available : 0;
+      const isHigh = total > 0 && 100 - Math.floor((100 * available) / total) >= high;
+      return isHigh ? Math.floor((total * (100 - low)) / 100) - available : 0;
     });
     return Math.max(0, ...excesses);
   }
 
-  async #remove(ids: readonly string[]): Promise<void> {
-    for (const id of ids) {
-      this.#log.info("Removing image to free bytes", { image: id });
-      await this.#cri.image.removeImage({ image: { image: id } });
+  /** Deletes images until `bytes` are free. One that cannot be deleted is passed over. */
+  async #remove(
+    images: readonly Candidate[],
+    bytes: number,
+    reason: "age" | "space",
+  ): Promise<Removal> {
+    const removal: Removal = { freed: 0, count: 0, errors: [] };
+    for (const { id, size } of images) {
+      if (removal.freed >= bytes) break;
+      const why = reason === "age" ? "that was unused for too long" : "to free bytes";
+      this.#log.info(`Removing image ${why}`, { image: id });
+      try {
+        await this.#cri.image.removeImage({ image: { image: id } });
+        removal.freed += size;
+        removal.count++;
+        metrics.collectedImages.inc(1, { reason });
+      } catch (error) {
+        removal.errors.push(formatRpcError(error));
+      }
     }
+    return removal;
   }
 
-  /** Lists the images that may be deleted, and deletes those that were unused for too long. */
+  /** Lists the images that may be deleted. */
   async #findCandidates(now: number): Promise<Candidate[]> {
-    const { imageMaximumGCAge: maxAge } = this.#settings;
     const listedAt = this.#clock.now();
     const [{ images }, { containers }] = await Promise.all([
       this.#cri.image.listImages({}),
@@ -179,21 +226,21 @@ export class ImageCollector {
     const used = new Set(containers.flatMap((c) => [c.imageRef, c.imageId, c.image?.image ?? ""]));
     const isUsed = (i: pb.Image) =>
       used.has(i.id) || [...i.repoTags, ...i.repoDigests].some((n) => used.has(n));
+    if (images.some((i) => !isKept(i) && !isUsed(i)))
+      for (const id of await this.#idsOf(this.#settings.activePods?.().flatMap(imageNamesOf) ?? []))
+        if (id) used.add(id);
     for (const i of images)
       if (isUsed(i) || !this.#images.lastUsed.has(i.id)) this.#images.lastUsed.set(i.id, now);
     const present = new Set(images.map((i) => i.id));
     for (const id of this.#images.lastUsed.keys())
       if (!present.has(id)) this.#images.lastUsed.delete(id);
     this.#images.pullRecords.prune(present, listedAt);
-
-    const candidates: Candidate[] = [];
-    for (const { id, size } of images.filter((i) => !isKept(i) && !isUsed(i))) {
-      const lastUsed = this.#images.lastUsed.get(id) ?? now;
-      if (maxAge > 0 && now - lastUsed > maxAge) {
-        this.#log.info("Removing image that was unused for too long", { image: id });
-        await this.#cri.image.removeImage({ image: { image: id } });
-      } else candidates.push({ id, size: Number(size), lastUsed });
-    }
-    return candidates;
+    return images
+      .filter((i) => !isKept(i) && !isUsed(i))
+      .map(({ id, size }) => ({
+        id,
+        size: Number(size),
+        lastUsed: this.#images.lastUsed.get(id) ?? now,
+      }));
   }
 }

@@ -11,6 +11,7 @@ import {
   readFirstDockerConfig,
 } from "./docker-config.ts";
 import type { ImagePullSecret } from "./pull-records.ts";
+import { matchingEntries } from "./registry-pattern.ts";
 
 /** The content of an image pull Secret. */
 export interface DockerConfig {
@@ -68,31 +69,6 @@ export function dockerConfig(secret: coreV1.Secret): DockerConfig | undefined {
   }
 }
 
-const hubNames = new Set(["docker.io", "index.docker.io", "registry-1.docker.io"]);
-
-export function registryPatternMatches(key: string, host: string, path: string): boolean {
-  const [keyHost, ...keyPath] = key
-    .replace(/^https?:\/\//, "")
-    .replace(/\/(v1|v2)\/?$/, "")
-    .replace(/\/$/, "")
-    .split("/");
-  const prefix = keyPath.join("/");
-  if (prefix !== "" && path !== prefix && !path.startsWith(`${prefix}/`)) return false;
-  if (hubNames.has(keyHost!) && hubNames.has(host)) return true;
-  const pattern = keyHost!.split(/[.:]/);
-  const parts = host.split(/[.:]/);
-  if (pattern.length !== parts.length) return false;
-  return pattern.every((p, i) => {
-    const glob = new RegExp(
-      `^${p
-        .replace(/[.+^${}()|[\]\\]/g, "\\$&")
-        .replaceAll("*", ".*")
-        .replaceAll("?", ".")}$`,
-    );
-    return glob.test(parts[i]!);
-  });
-}
-
 /** Hashes a credential as upstream's pull records do, from the JSON of its non-empty fields. */
 function hashOf({ username, password, identityToken, registryToken }: Auth): string {
   const fields = { username, password, identitytoken: identityToken, registrytoken: registryToken };
@@ -114,29 +90,19 @@ export function authOf(entry: AuthEntry): Auth {
 
 /** Returns the credentials that match an image, the most specific first. */
 export function credentialsFor(image: string, configs: readonly DockerConfig[]): Credential[] {
-  const { domain: host, path } = parseReference(image);
-  const found: { key: string; credential: Credential }[] = [];
-  for (const { uid, namespace, name, registries } of configs) {
-    for (const [key, entry] of Object.entries(registries)) {
-      if (!registryPatternMatches(key, host, path)) continue;
-      const auth = authOf(entry);
-      found.push({
-        key,
-        credential: { auth, secret: { uid, namespace, name, credentialHash: hashOf(auth) } },
-      });
-    }
-  }
-  return found.sort((a, b) => b.key.length - a.key.length).map((f) => f.credential);
+  const entries = configs.flatMap(({ registries, ...source }) =>
+    Object.entries(registries).map(([pattern, entry]) => [pattern, { source, entry }] as const),
+  );
+  return matchingEntries(entries, parseReference(image)).map(({ source, entry }) => {
+    const auth = authOf(entry);
+    return { auth, secret: { ...source, credentialHash: hashOf(auth) } };
+  });
 }
 
 /** Returns a node's credentials that match an image, the most specific first. */
 export function nodeCredentialsFor(image: string, all: readonly Registries[]): Credential[] {
-  const { domain, path } = parseReference(image);
-  return all
-    .flatMap((registries) => Object.entries(registries))
-    .filter(([pattern]) => registryPatternMatches(pattern, domain, path))
-    .sort(([a], [b]) => b.length - a.length)
-    .map(([, entry]) => ({ auth: authOf(entry) }));
+  const entries = all.flatMap((registries) => Object.entries(registries));
+  return matchingEntries(entries, parseReference(image)).map((entry) => ({ auth: authOf(entry) }));
 }
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { selectImagesToDelete } from "./collector.ts";
+import { deletionOrder } from "./collector.ts";
 import { credentialsFor, type DockerConfig, dockerConfig } from "./credentials.ts";
 import { applyDefaultImageTag, goDuration } from "./manager.ts";
 
@@ -48,6 +48,16 @@ describe("credentials", () => {
   test("match by globs over one label", () => {
     expect(users("a.example.com/app", ["*.example.com"])).toEqual(["*.example.com"]);
     expect(users("a.b.example.com/app", ["*.example.com"])).toEqual([]);
+  });
+  test("match a path by its prefix, and never a port by a glob", () => {
+    const paths = ["https://r.io/v2/", "*.io/team/app", "r.io/te", "r.io/v2/team/app", "r.io/x"];
+    expect(users("r.io/team/app", paths)).toEqual([
+      "r.io/v2/team/app",
+      "r.io/te",
+      "https_//r.io/v2/",
+      "*.io/team/app",
+    ]);
+    expect(users("r.io:5000/app", ["*.*.*", "r.io:*", "r.io.5000"])).toEqual([]);
   });
   test("for Docker Hub match images without a registry", () =>
     expect(users("library/app", ["https://index.docker.io/v1/"]).length).toBe(1));
@@ -99,6 +109,5 @@ test("least recently used images are collected first, and recent ones are kept",
     { id: "old", size: 10, lastUsed: 0 },
     { id: "middle", size: 10, lastUsed: now - 500_000 },
   ];
-  expect(selectImagesToDelete(candidates, 5, now, 120_000)).toEqual(["old"]);
-  expect(selectImagesToDelete(candidates, 1000, now, 120_000)).toEqual(["old", "middle"]);
+  expect(deletionOrder(candidates, now, 120_000).map(({ id }) => id)).toEqual(["old", "middle"]);
 });

@@ -17,6 +17,7 @@ import { imagePresentMessage } from "../../pod/events.ts";
 import { imageNameError } from "../../pod/image-name.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
+import { metrics } from "../model/metrics.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
 import {
   type Credential,
@@ -24,6 +25,7 @@ import {
   type DockerConfig,
   type NodeCredentialSource,
 } from "./credentials.ts";
+import { describePullFailure } from "./pull-failure.ts";
 import type { PullQueue } from "./pull-queue.ts";
 import type { ImagePullSecret, PullRecords } from "./pull-records.ts";
 
@@ -79,6 +81,26 @@ const MAX_BACKOFF = 300_000;
 /** Milliseconds between checks of whether an image that is being pulled was added to the node. */
 const PRELOAD_POLL_PERIOD = 2000;
 const DISK_FULL = /\bENOSPC\b|no space left on device/i;
+
+/** The bounds of upstream's label image_size_in_bytes. Its units are powers of 1,024. */
+const sizeClasses = "0 10MB 100MB 500MB 1GB 5GB 10GB 20GB 30GB 40GB 60GB 100GB".split(" ");
+
+function sizeClassOf(size: bigint): string {
+  const bytesOf = (bound: string): number =>
+    Number.parseInt(bound, 10) * 2 ** (bound.endsWith("GB") ? 30 : 20);
+  const upper = sizeClasses.findIndex((bound) => size <= bytesOf(bound));
+  if (upper === 0) return "N/A";
+  return upper < 0 ? "GT100GB" : `${sizeClasses[upper - 1]}-${sizeClasses[upper]}`;
+}
+
+const isDiskFull = (error: unknown): boolean => DISK_FULL.test(describePullFailure("", error).text);
+
+/** Runtimes choose snapshotters and policies by the pod's annotations. Ours are not for pods. */
+function imageSpec(image: string, { pod, runtimeHandler }: ImageRequest) {
+  const all = Object.entries(pod.metadata.annotations ?? {});
+  const annotations = Object.fromEntries(all.filter(([key]) => !key.startsWith("kubun.dev/")));
+  return { image, annotations, runtimeHandler };
+}
 
 /** Returns the image name to send to the runtime. Throws WaitError InvalidImageName. */
 export function applyDefaultImageTag(image: string): string {
@@ -147,7 +169,7 @@ export class ImageManager {
       record("Warning", "InspectFailed", (error as Error).message);
       throw error;
     }
-    const present = await this.#status(name, request).catch((error: unknown) => {
+    const present = await this.#inspect(name, request).catch((error: unknown) => {
       const message = `Failed to inspect image ${JSON.stringify(image)}: ${formatRpcError(error)}`;
       record("Warning", "InspectFailed", message);
       throw new WaitError("ImageInspectError", message, { cause: error });
@@ -174,6 +196,25 @@ export class ImageManager {
     }
     if (policy === "Always") return this.#pull(name, credentials, request);
     return this.#pullUnlessPreloaded(name, credentials, request);
+  }
+
+  /** Drops the backoff of a pod that is gone. */
+  forget(podUid: string): void {
+    this.#backoff.resetByPrefix(`${podUid}_`);
+    for (const key of this.#errors.keys())
+      if (key.startsWith(`${podUid}_`)) this.#errors.delete(key);
+  }
+
+  /**
+   * First turns the intents of interrupted pulls into records. The next failed pull would remove the
+   * intent, and a private image would then count as preloaded.
+   */
+  async #inspect(name: string, request: ImageRequest): Promise<PresentImage | undefined> {
+    for (const image of this.pullRecords.interruptedPulls()) {
+      const found = await this.#status(image, request);
+      if (found && !found.isKept) this.pullRecords.recordInterruptedPull(image, found.ref);
+    }
+    return this.#status(name, request);
   }
 
   #isPreloaded(name: string, { isKept, ref }: PresentImage): boolean {
@@ -220,11 +261,9 @@ export class ImageManager {
       const message = `Back-off pulling image ${quoted}`;
       record("Normal", "BackOff", message);
       const error = this.#errors.get(key);
-      throw new WaitError(
-        "ImagePullBackOff",
-        error ? `${message}: ErrImagePull: ${error}` : message,
-        { retryAfter: remainingBackoff },
-      );
+      throw new WaitError("ImagePullBackOff", error ? `${message}: ${error}` : message, {
+        retryAfter: remainingBackoff,
+      });
     }
     record("Normal", "Pulling", `Pulling image ${quoted}`);
     const startedAt = this.#clock.elapsed();
@@ -244,16 +283,18 @@ export class ImageManager {
         "Pulled",
         `Successfully pulled image ${quoted} in ${took} (${goDuration(endedAt - startedAt)} including waiting). Image size: ${found.size} bytes.`,
       );
+      const labels = { image_size_in_bytes: sizeClassOf(found.size) };
+      metrics.imagePulls.observe((endedAt - startedAt) / 1000, labels);
       this.#backoff.reset(key);
       this.#errors.delete(key);
       return found;
     } catch (error) {
       if (signal.aborted) throw error;
-      const message = `failed to pull image ${quoted}: ${formatRpcError(error)}`;
-      record("Warning", "Failed", `Failed to pull image ${quoted}: ${formatRpcError(error)}`);
+      const { reason, message, text } = describePullFailure(container.image!, error);
+      record("Warning", "Failed", `Failed to pull image ${quoted}: ${text}`);
       this.#backoff.next(key, this.#clock.elapsed());
-      this.#errors.set(key, formatRpcError(error));
-      throw new WaitError("ErrImagePull", formatRpcError(error) || message, {
+      this.#errors.set(key, `${reason}: ${message}`);
+      throw new WaitError(reason, message || `failed to pull image ${quoted}`, {
         retryAfter: this.#backoff.remainingSinceUpdate(key, this.#clock.elapsed()),
         cause: error,
       });
@@ -291,7 +332,7 @@ export class ImageManager {
     try {
       return await pull();
     } catch (error) {
-      if (!DISK_FULL.test(formatRpcError(error)) || !(await this.makeRoom(true))) throw error;
+      if (!isDiskFull(error) || !(await this.makeRoom(true))) throw error;
       return await pull();
     }
   }
@@ -307,11 +348,10 @@ export class ImageManager {
       ...((await this.#providers?.credentialsFor(name)) ?? []),
     ];
     const image = {
-      image: name,
+      ...imageSpec(name, request),
       userSpecifiedImage: request.container.image ?? "",
-      runtimeHandler: request.runtimeHandler,
     };
-    let failure: unknown;
+    const failures: unknown[] = [];
     for (const credential of credentials.length > 0 ? credentials : [undefined]) {
       try {
         const auth = credential && { auth: credential.auth };
@@ -322,17 +362,15 @@ export class ImageManager {
         });
         return { ref: imageRef, secret: credential?.secret };
       } catch (error) {
-        failure = error;
-        if (DISK_FULL.test(formatRpcError(error))) break;
+        failures.push(error);
+        if (isDiskFull(error)) break;
       }
     }
-    throw failure;
+    throw failures.length === 1 ? failures[0] : new AggregateError(failures);
   }
 
   async #status(name: string, request: ImageRequest): Promise<PresentImage | undefined> {
-    const { image } = await this.#cri.image.imageStatus({
-      image: { image: name, runtimeHandler: request.runtimeHandler },
-    });
+    const { image } = await this.#cri.image.imageStatus({ image: imageSpec(name, request) });
     if (!image) return undefined;
     this.lastUsed.set(image.id, this.#clock.elapsed());
     const user: ImageUser = image.uid

@@ -166,7 +166,8 @@ test("a pull is remembered after a restart, even if its record is corrupt or mis
   // The kubelet crashed between the pull and the record.
   new PullRecords(root).recordPullIntent("reg.test/private:2");
   runtime.images.add("sha256:reg.test/private:2");
-  expect((await start("reg.test/private:2"))[0]).toBe("ErrImagePull");
+  for (const policy of ["Always", "IfNotPresent"] as const)
+    expect((await start("reg.test/private:2", [], policy))[0]).toBe("ErrImagePull");
   expect((await start("reg.test/private:2", [secret("a", "right")]))[0]).toBe("there");
 });
 
@@ -249,11 +250,12 @@ test("a pull that fills the disk deletes the images that no pod needs and no use
   const calls: string[] = [];
   const settings = {
     ...withDefaults(kubeletOptions, {}),
+    activePods: () => [waiting],
     clearLayerCache: async () => void calls.push(`cache, with ${runtime.images.size} images`),
   };
   const collector = new ImageCollector(runtime.cri, manager, settings, { info() {} } as never);
   const waiting = { metadata: {}, spec: { containers: [{ name: "a", image: "reg.test/app:1" }] } };
-  manager.makeRoom = (isFull) => collector.makeRoom([waiting], isFull);
+  manager.makeRoom = (isFull) => collector.makeRoom(isFull);
   for (const tag of [1, 2, 3, 4]) expect((await start(`reg.test/app:${tag}`))[0]).toBe("there");
   expect([...runtime.images]).toEqual(
     ["loaded:1", "app:1", "app:4"].map((name) => `sha256:reg.test/${name}`),
@@ -261,7 +263,7 @@ test("a pull that fills the disk deletes the images that no pod needs and no use
   await collector.removeUnused();
   expect([calls, [...runtime.images]]).toEqual([
     ["cache, with 3 images"],
-    ["sha256:reg.test/loaded:1"],
+    ["sha256:reg.test/loaded:1", "sha256:reg.test/app:1"],
   ]);
 });
 
@@ -277,3 +279,42 @@ test.each(["team/private", "docker.io/team/private"])(
     expect((await start(`${name}:1`))[0]).toBe("there");
   },
 );
+
+test("a collection spares image volumes, passes over a busy image, and reports its failures", async () => {
+  for (const name of ["busy", "volume", "unused"]) runtime.images.add(`sha256:reg.test/${name}:1`);
+  const { removeImage } = runtime.cri.image;
+  Object.assign(runtime.cri.image, {
+    imageFsInfo: async () => ({ imageFilesystems: [{ fsId: { mountpoint: dir } }] }),
+    removeImage: (request: { image: { image: string } }) =>
+      request.image.image.includes("busy")
+        ? Promise.reject(new Error("busy"))
+        : removeImage(request),
+  });
+  const volumes = [{ name: "v", image: { reference: "reg.test/volume:1" } }];
+  const events: string[] = [];
+  const settings = {
+    imageGCHighThresholdPercent: 1,
+    imageGCLowThresholdPercent: 0,
+    imageMinimumGCAge: 0,
+    imageMaximumGCAge: 0,
+    activePods: () => [{ metadata: {}, spec: { containers: [], volumes } }],
+    warn: (reason: string) => void events.push(reason),
+  };
+  const clock = new SimulatedClock();
+  const log = { info() {}, warn() {} } as never;
+  const collector = new ImageCollector(runtime.cri, manager, settings, log, clock);
+  await expect(collector.collect()).rejects.toThrow("with errors in image deletion: busy");
+  expect([...runtime.images]).toEqual(["sha256:reg.test/busy:1", "sha256:reg.test/volume:1"]);
+  runtime.images.delete("sha256:reg.test/busy:1");
+  collector.start();
+  await until("an Event", () => {
+    clock.advance(300_000);
+    return events.includes("ImageGCFailed");
+  });
+  collector.stop();
+  expect(events.slice(0, 3)).toEqual([
+    "FreeDiskSpaceFailed",
+    "FreeDiskSpaceFailed",
+    "ImageGCFailed",
+  ]);
+});

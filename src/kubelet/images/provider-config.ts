@@ -81,7 +81,9 @@ function providerOf(entry: ProviderEntry, binDir: string): Provider {
 
 function filesOf(path: string): string[] {
   if (!statSync(path, { throwIfNoEntry: false })?.isDirectory()) return [path];
-  const names = readdirSync(path).filter((name) => /\.(json|ya?ml)$/.test(name));
+  const names = readdirSync(path, { withFileTypes: true })
+    .filter((entry) => !entry.isDirectory() && /\.(json|ya?ml)$/.test(entry.name))
+    .map(({ name }) => name);
   if (names.length === 0)
     throw new UsageError(
       `--image-credential-provider-config: ${path} has no .json, .yaml or .yml file`,
@@ -95,6 +97,7 @@ export function readProviders(path: string, binDir: string): Provider[] {
     throw new UsageError(
       "--image-credential-provider-config needs --image-credential-provider-bin-dir",
     );
+  const names = new Set<string | undefined>();
   return filesOf(path).flatMap((file) => {
     try {
       const document = parseDocument(readTextFile(file), { allowDuplicates: true }) ?? {};
@@ -105,6 +108,11 @@ export function readProviders(path: string, binDir: string): Provider[] {
       );
       if (kind !== "CredentialProviderConfig" || !Array.isArray(providers))
         throw new Error("not a CredentialProviderConfig with providers");
+      // Responses are cached by the provider's name.
+      for (const { name } of providers) {
+        if (names.has(name)) throw new Error(`duplicate provider name ${JSON.stringify(name)}`);
+        names.add(name);
+      }
       return providers.map((entry) => providerOf(entry, binDir));
     } catch (error) {
       throw new UsageError(

@@ -79,6 +79,12 @@ test.each([
   expect(asked()).toHaveLength(times);
 });
 
+test("pulls of one image that start together share a call", async () => {
+  const { passwords, asked } = provider({ cacheDuration: "0s" });
+  const all = await Promise.all([1, 2, 3].map((tag) => passwords(`eu.reg.test/a:${tag}`)));
+  expect([all.flat(), asked().length]).toEqual([["any", "any", "any"], 1]);
+});
+
 test("null in a response is the same as absent", async () => {
   const auth = { "*.reg.test": { username: null, password: "any" } };
   const { passwords } = provider({ cacheDuration: null, auth });

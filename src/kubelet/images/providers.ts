@@ -6,9 +6,11 @@ import { parseDuration } from "../../api/codec/time.ts";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
-import { type Credential, nodeCredentialsFor, registryPatternMatches } from "./credentials.ts";
+import { metrics } from "../model/metrics.ts";
+import { type Credential, nodeCredentialsFor } from "./credentials.ts";
 import { authEntry, checkRegistries, type Registries } from "./docker-config.ts";
 import type { Provider } from "./provider-config.ts";
+import { matchesRegistry } from "./registry-pattern.ts";
 
 /** Timeout of a plugin, in milliseconds. */
 const TIMEOUT = 60_000;
@@ -31,16 +33,21 @@ const providerResponse = struct("v1.CredentialProviderResponse", {
 });
 
 async function execPlugin(
-  { argv, env, apiVersion }: Provider,
+  { name, argv, env, apiVersion }: Provider,
   image: string,
 ): Promise<ProviderResponse> {
   const input = `${JSON.stringify({ kind: "CredentialProviderRequest", apiVersion, image })}\n`;
-  const { code, stdout, stderr } = await run(argv, {
-    input,
-    env: { ...process.env, ...env },
-    timeout: TIMEOUT,
+  const labels = { plugin_name: name };
+  const call = async (): Promise<string> => {
+    const options = { input, env: { ...process.env, ...env }, timeout: TIMEOUT };
+    const { code, stdout, stderr } = await run(argv, options);
+    if (code !== 0) throw new Error(`exit code ${code}: ${stderr.trim()}`);
+    return stdout;
+  };
+  const stdout = await metrics.credentialProvider.time(labels, call).catch((error: unknown) => {
+    metrics.credentialProviderErrors.inc(1, labels);
+    throw error;
   });
-  if (code !== 0) throw new Error(`exit code ${code}: ${stderr.trim()}`);
   const kind = "CredentialProviderResponse";
   const response = decodeKubernetesReply<ProviderResponse>(stdout, providerResponse, {
     kind,
@@ -56,6 +63,8 @@ async function execPlugin(
 export class CredentialProviders {
   readonly #providers: readonly Provider[];
   readonly #cache = new Map<string, { registries: Registries; until: number }>();
+  /** The calls in progress, by provider and image. The replicas of a workload start together. */
+  readonly #calls = new Map<string, Promise<ProviderResponse>>();
 
   constructor(providers: readonly Provider[]) {
     this.#providers = providers;
@@ -67,8 +76,8 @@ export class CredentialProviders {
    */
   async credentialsFor(image: string, now = performance.now()): Promise<Credential[]> {
     for (const [key, { until }] of this.#cache) if (until <= now) this.#cache.delete(key);
-    const { domain, path } = parseReference(image);
-    const matchesImage = (pattern: string) => registryPatternMatches(pattern, domain, path);
+    const reference = parseReference(image);
+    const matchesImage = (pattern: string) => matchesRegistry(pattern, reference);
     const responses = await Promise.all(
       this.#providers
         .filter((p) => p.matchImages.some(matchesImage))
@@ -89,10 +98,11 @@ export class CredentialProviders {
       this.#cache.get(keys.Image) ?? this.#cache.get(keys.Registry) ?? this.#cache.get(keys.Global);
     if (known) return known.registries;
     try {
-      const { auth, cacheKeyType, cacheDuration } = await execPlugin(
-        provider,
-        repository(reference),
-      );
+      const call =
+        this.#calls.get(keys.Image) ??
+        execPlugin(provider, repository(reference)).finally(() => this.#calls.delete(keys.Image));
+      this.#calls.set(keys.Image, call);
+      const { auth, cacheKeyType, cacheDuration } = await call;
       const registries = checkRegistries(auth);
       const until =
         now + (cacheDuration ? parseDuration(cacheDuration) / 1e6 : provider.cacheDuration);

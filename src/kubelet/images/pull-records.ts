@@ -52,6 +52,13 @@ function remove(directory: string, name: string): void {
   }
 }
 
+const emptyRecord = (imageRef: string): PulledRecord => ({
+  kind: "ImagePulledRecord",
+  apiVersion: API_VERSION,
+  lastUpdatedTime: "",
+  imageRef,
+});
+
 const isSameSecret = (a: ImagePullSecret, b: ImagePullSecret) =>
   a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
 
@@ -99,6 +106,22 @@ export class PullRecords {
   recordPullIntent(image: string): void {
     this.#running.set(image, (this.#running.get(image) ?? 0) + 1);
     write(this.#pullingDir, image, { kind: "ImagePullIntent", apiVersion: API_VERSION, image });
+  }
+
+  /** Lists the images whose pull an earlier kubelet has not seen to its end. */
+  interruptedPulls(): string[] {
+    const names = existsSync(this.#pullingDir) ? readdirSync(this.#pullingDir) : [];
+    const images = names.flatMap(
+      (name) => /"image":"([^"]+)"/.exec(readText(join(this.#pullingDir, name)) ?? "")?.[1] ?? [],
+    );
+    return images.filter((image) => !this.#running.has(image));
+  }
+
+  /** Records that an image may have been pulled, with unknown credentials. */
+  recordInterruptedPull(image: string, ref: string): void {
+    if (this.#record(ref) === undefined)
+      write(this.#pulledDir, ref, { ...emptyRecord(ref), lastUpdatedTime: timestamp(Date.now()) });
+    if (!this.#running.has(image)) remove(this.#pullingDir, fileName(image));
   }
 
   /** Records the result of a pull: the image `ref` and the Secret that was used, if any. */
@@ -187,12 +210,7 @@ export class PullRecords {
     } catch {
       // A corrupt record still shows that the image was pulled, so credentials must be verified
       // again.
-      return {
-        kind: "ImagePulledRecord",
-        apiVersion: API_VERSION,
-        lastUpdatedTime: "",
-        imageRef: ref,
-      };
+      return emptyRecord(ref);
     }
   }
 

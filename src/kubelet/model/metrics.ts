@@ -57,6 +57,28 @@ export const metrics = {
     "Seconds to mount or unmount a volume, by plugin and status.",
     [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600],
   ),
+  imagePulls: set.histogram(
+    "kubelet_image_pull_duration_seconds",
+    "Seconds to pull an image, with the time in the queue, by the image's size.",
+    [1, 5, 10, 20, 30, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600],
+  ),
+  collectedImages: set.counter(
+    "kubelet_image_garbage_collected_total",
+    "Images that were deleted for their age, or for space.",
+  ),
+  credentialProvider: set.histogram(
+    "kubelet_credential_provider_plugin_duration",
+    "Seconds that a credential provider ran.",
+    defaultBuckets,
+  ),
+  credentialProviderErrors: set.counter(
+    "kubelet_credential_provider_plugin_errors_total",
+    "Failed runs of a credential provider.",
+  ),
+  preemptions: set.counter(
+    "kubelet_preemptions",
+    "Pods that were stopped for a critical pod, by the resource that it lacked.",
+  ),
   clientRenewErrors: set.counter(
     "kubelet_certificate_manager_client_expiration_renew_errors",
     "Failed renewals of the client certificate.",

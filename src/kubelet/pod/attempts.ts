@@ -5,6 +5,7 @@ import type { Clock } from "../../platform/time/clock.ts";
 import type { WaitReason } from "../../pod/container-status.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { type ResolvedImage, WaitError } from "../images/manager.ts";
+import { pullFailureReasons } from "../images/pull-failure.ts";
 
 /**
  * The retry backoff, in milliseconds, for start failures that do not specify their own retry delay.
@@ -62,7 +63,7 @@ export class StartAttempts {
     const reason = wait?.reason ?? "CreateContainerError";
     this.reasons.set(container.name, { reason, message: wait?.message ?? formatRpcError(error) });
     let retryAfter = wait?.retryAfter ?? backoffDelay(retryBackoff, this.#retries);
-    if (reason === "ErrImagePull") retryAfter = Math.min(SHOW_BACKOFF_AFTER, retryAfter);
+    if (pullFailureReasons.includes(reason)) retryAfter = Math.min(SHOW_BACKOFF_AFTER, retryAfter);
     else if (isBackoff(reason))
       retryAfter = Math.min(retryAfter, REPEAT_BACKOFF * (1 + Math.random() / 2));
     else if (wait?.retryAfter === undefined) this.#retries++;

@@ -1,5 +1,10 @@
+// Garbage collection of dead containers, with their logs, and of old sandboxes.
+import { rm } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { readdirOrEmpty } from "../../platform/files.ts";
 import { isLive, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { formatRpcError, isRpcNotFound } from "../cri/client.ts";
+import { isWithin } from "../model/node-paths.ts";
 import type { PodContext } from "./context.ts";
 
 /**
@@ -25,34 +30,75 @@ export function findGarbage(
   return { containers, sandboxes: sandboxes.map((s) => s.id) };
 }
 
+/** The restart count in the name of a log file, such as 3.log.20260101-000000.gz, or NaN. */
+const runOf = (path: string): number => Number(/^(\d+)\.log(\.|$)/.exec(basename(path))?.[1]);
+
+/** Deletes a container's log files, and those that its predecessors have left. */
+async function removeLogFiles(ctx: PodContext, logPath: string, kept: string[]): Promise<void> {
+  if (!isWithin(logPath, ctx.node.podLogsDir)) return;
+  const dir = dirname(logPath);
+  const keptRuns = kept.filter((path) => dirname(path) === dir).map(runOf);
+  for (const name of await readdirOrEmpty(dir))
+    if (runOf(name) <= runOf(logPath) && !keptRuns.includes(runOf(name)))
+      await rm(join(dir, name), { force: true });
+}
+
+/** Never rejects. */
+async function remove(
+  ctx: PodContext,
+  rt: RuntimePod,
+  id: string,
+  removal: () => Promise<unknown>,
+): Promise<void> {
+  if (ctx.removalsInFlight.has(id)) return;
+  ctx.removalsInFlight.add(id);
+  try {
+    await removal();
+  } catch (error) {
+    if (!isRpcNotFound(error))
+      ctx.log.warn("Failed to remove dead container", {
+        pod: `${rt.namespace}/${rt.name}`,
+        err: formatRpcError(error),
+      });
+  } finally {
+    ctx.removalsInFlight.delete(id);
+  }
+}
+
+/** The logs go first, because nothing leads to them once the container is gone. */
+async function removeContainers(ctx: PodContext, rt: RuntimePod, ids: string[]): Promise<void> {
+  const { dead = [], kept = [] } = Object.groupBy(rt.containers, ({ id }) =>
+    ids.includes(id) ? "dead" : "kept",
+  );
+  const keptLogs = kept.map(({ logPath }) => logPath);
+  const removals = dead.map(({ id, logPath }) =>
+    remove(ctx, rt, id, async () => {
+      await removeLogFiles(ctx, logPath, keptLogs);
+      await ctx.cri.runtime.removeContainer({ containerId: id });
+    }),
+  );
+  await Promise.all(removals);
+}
+
+/** Frees the writable layers and logs of a pod that has ended. */
+export async function removeAllContainers(ctx: PodContext, uid: string): Promise<void> {
+  const rt = ctx.pleg.get(uid);
+  const dead = rt.containers.filter((container) => !isLive(container)).map(({ id }) => id);
+  await removeContainers(ctx, rt, dead);
+  await ctx.pleg.refresh(uid);
+}
+
 /**
  * Removes a pod's dead containers and sandboxes in the background. The next sync retries failures.
  * @returns the milliseconds until the next container is old enough, or Infinity
  */
 export function collectGarbage(ctx: PodContext, rt: RuntimePod): number {
-  const { runtime } = ctx.cri;
-  const remove = async (id: string, removal: () => Promise<unknown>) => {
-    if (ctx.removalsInFlight.has(id)) return;
-    ctx.removalsInFlight.add(id);
-    try {
-      await removal();
-    } catch (error) {
-      if (!isRpcNotFound(error))
-        ctx.log.warn("Failed to remove dead container", {
-          pod: `${rt.namespace}/${rt.name}`,
-          err: formatRpcError(error),
-        });
-    } finally {
-      ctx.removalsInFlight.delete(id);
-    }
-  };
   const { deadContainers, deadContainerTtl } = ctx.node;
   const createdBy = deadContainerTtl ? ctx.clock.now() - deadContainerTtl : undefined;
   const { containers, sandboxes } = findGarbage(rt, deadContainers, createdBy);
-  for (const containerId of containers)
-    void remove(containerId, () => runtime.removeContainer({ containerId }));
+  if (containers.length > 0) void removeContainers(ctx, rt, containers);
   for (const podSandboxId of sandboxes)
-    void remove(podSandboxId, () => runtime.removePodSandbox({ podSandboxId }));
+    void remove(ctx, rt, podSandboxId, () => ctx.cri.runtime.removePodSandbox({ podSandboxId }));
   if (createdBy === undefined) return Number.POSITIVE_INFINITY;
   return Math.min(...rt.containers.map((c) => c.createdAt - createdBy).filter((left) => left > 0));
 }

@@ -16,6 +16,7 @@ import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { type AdmissionDecision, decideAdmission, preemption } from "../../pod/preemption.ts";
 import { isRunning, type RuntimePod, restoredPod } from "../../pod/runtime-pod.ts";
 import { formatRpcError } from "../cri/client.ts";
+import { metrics } from "../model/metrics.ts";
 import { isOwnPod } from "../model/ownership.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { GracePeriod } from "./grace.ts";
@@ -246,12 +247,13 @@ export class PodManager {
     this.#admit(worker, node);
   }
 
-  #preempt(victims: readonly coreV1.Pod[]): void {
+  #preempt(victims: readonly coreV1.Pod[], lacking = ""): void {
     const { context } = this.#o;
     const stopped = victims.map((pod) => {
       const worker = this.#workers.get(pod.metadata.uid!)!;
       recorder(context, pod)("Warning", preemption.reason, preemption.message);
       this.#preempted.add(worker);
+      metrics.preemptions.inc(1, { preemption_signal: lacking });
       worker.terminate(preemption);
       const timeout = gracePeriod(pod) * 1000 + PREEMPTION_MARGIN;
       return waitAtMost(worker.cleanupDone, timeout, context.clock);
@@ -298,7 +300,10 @@ export class PodManager {
       void this.#preempting.then(() => this.#resumeAdmission(worker));
       return;
     }
-    const { failure, victims } = this.#decideAdmission(worker, node ?? this.#o.node.cachedNode);
+    const { failure, victims, lacking } = this.#decideAdmission(
+      worker,
+      node ?? this.#o.node.cachedNode,
+    );
     // Retry admission with a freshly fetched Node, because the cached Node may be older than the
     // version that the scheduler saw.
     if (failure && dependsOnNode(failure) && !node) {
@@ -307,7 +312,7 @@ export class PodManager {
       return;
     }
     if (victims) {
-      this.#preempt(victims);
+      this.#preempt(victims, lacking);
       return this.#admit(worker);
     }
     const { pod } = worker;

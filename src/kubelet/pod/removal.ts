@@ -41,6 +41,7 @@ export async function purgePod(ctx: PodContext, pod: coreV1.Pod): Promise<void> 
   await ctx.volumes.tearDown(uid, false);
   await ctx.pleg.refresh(uid);
   ctx.backoff.resetByPrefix(formatPod(pod));
+  ctx.images.forget(uid);
   ctx.statuses.forget(uid);
 }
 

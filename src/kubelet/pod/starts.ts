@@ -1,10 +1,12 @@
 // Starts a pod's containers, creating the sandbox first if necessary.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import type { PodActions } from "../../pod/actions.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
 import { WaitError } from "../images/manager.ts";
+import { pullFailureReasons } from "../images/pull-failure.ts";
 import type { StartAttempts } from "./attempts.ts";
 import { type PodContext, recorder } from "./context.ts";
 import {
@@ -38,7 +40,7 @@ export interface PodStarterOptions {
 /** The waiting reasons of a container whose image is not available. */
 const imageFailures: ReadonlySet<string> = new Set([
   "ErrImageNeverPull",
-  "ErrImagePull",
+  ...pullFailureReasons,
   "ImageInspectError",
   "ImagePullBackOff",
   "InvalidImageName",

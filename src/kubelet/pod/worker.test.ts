@@ -42,6 +42,7 @@ function flakyNode(clock = new SimulatedClock()) {
     claims: { unprepare: () => step("unprepare") },
     objects: { release() {}, unpin() {} },
     backoff: { resetByPrefix() {} },
+    images: { forget() {} },
     events: { event() {} },
     log: logger("worker-test"),
     runtimeName: "test",

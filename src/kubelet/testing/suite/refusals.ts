@@ -62,9 +62,7 @@ export function rejectionTests(subject: () => KubeletFixture): void {
     const events = await node.events("noimage");
     expect(events).toContain('Pulling: Pulling image "127.0.0.1:1/none:1"');
     expect(
-      events.some((e) =>
-        e.startsWith('Failed: Failed to pull image "127.0.0.1:1/none:1": rpc error: code = '),
-      ),
+      events.some((e) => e.startsWith('Failed: Failed to pull image "127.0.0.1:1/none:1": ')),
     ).toBe(true);
     expect((await node.logs("noimage")).trim()).toBe(
       'container "c" in pod "noimage" is waiting to start: trying and failing to pull image',
