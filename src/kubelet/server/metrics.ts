@@ -122,8 +122,19 @@ export function metricsText(
   ].join("");
 }
 
+const scrapeError = (value: 0 | 1): string =>
+  metricFamily(
+    "resource_scrape_error",
+    "1 if there was an error while getting container metrics, 0 otherwise",
+    "gauge",
+    [[{}, value]],
+  );
+
 export async function resourceMetrics(context: PodContext, pods: PodManager): Promise<string> {
-  const containers = await containerUsages(context);
+  const containers = await containerUsages(context).catch((err: unknown) =>
+    context.log.warn("Failed to get the usage of containers", { err }),
+  );
+  if (!containers) return scrapeError(1);
   const node = nodeUsage();
   const labelsOf = (c: (typeof containers)[number]): Labels => ({
     container: c.container,
@@ -210,12 +221,7 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
         c.time,
       ]),
     ),
-    metricFamily(
-      "resource_scrape_error",
-      "1 if there was an error while getting container metrics, 0 otherwise",
-      "gauge",
-      [[{}, 0]],
-    ),
+    scrapeError(0),
   ].join("");
 }
 

@@ -27,6 +27,7 @@ import { ClaimMetrics } from "./claim-metrics.ts";
 import { healthz } from "./healthz.ts";
 import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
 import { withIdleTimeout } from "./idle-timeout.ts";
+import { logMetrics } from "./log-metrics.ts";
 import { type ComponentLogs, containerLogs } from "./logs.ts";
 import { metricsText, type NodeMetrics, probeMetrics, resourceMetrics } from "./metrics.ts";
 import { checkShape, parsePath, type RequestPath } from "./paths.ts";
@@ -129,9 +130,14 @@ const routes: Record<string, Handler> = {
       restClientMetrics,
       nativeHistograms: native,
     } = s.options;
-    const claims = await s.claimMetrics.text(pods.pods);
+    const disks = await Promise.all([
+      s.claimMetrics.text(pods.pods),
+      logMetrics(context.pleg.pods.values()),
+    ]);
     const text = () =>
-      metricsText(context, pods, nodeName, nodeMetrics()) + claims + restClientMetrics.text();
+      metricsText(context, pods, nodeName, nodeMetrics()) +
+      disks.join("") +
+      restClientMetrics.text();
     const { type, body } = await scrape({ text, native }, headers.accept);
     reply.text(200, body, type);
   },

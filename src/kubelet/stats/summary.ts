@@ -1,11 +1,14 @@
 // GET /stats/summary (k8s.io/kubelet/pkg/apis/stats/v1alpha1).
 
+import { existsSync, statfsSync } from "node:fs";
 import { availableParallelism, uptime } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readText } from "../../platform/files.ts";
+import { cgroupPids } from "../../platform/linux/cgroup.ts";
 import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
+import type { FilesystemUsage } from "../../rpc/gen/cri/runtime_pb.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
-import { fileSystemCapacity, maxPids } from "../node/machine.ts";
+import { maxPids } from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 import type { CpuTimes, RateOf } from "./cpu-rates.ts";
@@ -90,16 +93,27 @@ const capacityOf = ({ free, capacity }: Pick<VolumeUsage, "free" | "capacity">) 
 });
 
 function diskOf(path: string) {
-  const { total, available, inodes, inodesFree } = fileSystemCapacity(path);
+  const { blocks, bfree, bavail, bsize, files, ffree } = statfsSync(path);
   return {
     time: iso(Date.now()),
     ...capacityOf({
-      free: { bytes: available, inodes: inodesFree },
-      capacity: { bytes: total, inodes },
+      free: { bytes: bavail * bsize, inodes: ffree },
+      capacity: { bytes: blocks * bsize, inodes: files },
     }),
-    ...used({ bytes: total - available, inodes: inodes - inodesFree }),
+    // The blocks that are reserved for root are neither available nor used.
+    ...used({ bytes: (blocks - bfree) * bsize, inodes: files - ffree }),
   };
 }
+
+/** The runtime may be in another mount namespace, and its disk is then unknown. */
+const runtimeDiskOf = (path: string) =>
+  existsSync(path) ? diskOf(path) : { time: iso(Date.now()) };
+
+/** A disk of the runtime, with what the runtime uses of it. */
+const runtimeFsOf = ({ fsId, usedBytes, inodesUsed }: FilesystemUsage) => ({
+  ...runtimeDiskOf(fsId?.mountpoint ?? ""),
+  ...used({ bytes: Number(usedBytes?.value ?? 0n), inodes: Number(inodesUsed?.value ?? 0n) }),
+});
 
 /** The parts of a pod's stats that need no walk of its directories. */
 function podUsageStats(
@@ -118,14 +132,14 @@ function podUsageStats(
     (reported.length > 0 ? reported.reduce((sum, each) => sum + each) : undefined);
   return {
     podRef: { name, namespace, uid },
-    startTime: pod.status?.startTime,
+    startTime: createdAt ? iso(createdAt) : pod.status?.startTime,
     containers: containers.map((c) => {
       const path = containerCgroup(cgroup, c.id);
       const containerRate = rateOf(path, Date.now() - c.startedAt) ?? c.nanoCores;
       const swapAvailable = Math.max(0, swapLimitOf(context, pod, c) - (c.swap ?? 0));
       return {
         name: c.container,
-        startTime: iso(c.startedAt),
+        startTime: iso(c.createdAt),
         ...usageStats({ ...c, swapAvailable }, containerRate, pressure(context, path, c.pressure)),
       };
     }),
@@ -141,7 +155,8 @@ async function podStats(
 ) {
   const [storage, net] = await Promise.all([podStorage(context, pod), podNetwork(context, pod)]);
   const stats = podUsageStats(context, pod, containers, rateOf);
-  const processes = podUsage(context, pod, containers)?.processes;
+  // The pids controller would count threads too.
+  const processes = cgroupPids(podCgroup(context.node, pod)).length || undefined;
   const time = iso(Date.now());
   const disk = diskOf(context.node.rootDir);
   const fsStats = {
@@ -155,9 +170,10 @@ async function podStats(
     ...stats,
     containers: containers.map((c, i) => {
       const logs = storage.logs.get(c.container);
+      const layerDisk = c.rootfsPath ? runtimeDiskOf(c.rootfsPath) : fsStats;
       return {
         ...stats.containers[i],
-        ...(c.rootfs ? { rootfs: { ...fsStats, ...used(c.rootfs) } } : {}),
+        ...(c.rootfs ? { rootfs: { ...layerDisk, ...used(c.rootfs) } } : {}),
         ...(logs ? { logs: { ...fsStats, ...used(logs) } } : {}),
       };
     }),
@@ -200,26 +216,13 @@ function systemContainers(context: PodContext, rateOf: RateOf) {
 async function otherNodeStats(context: PodContext) {
   const images = await context.cri.image.imageFsInfo({});
   const imageFs = images.imageFilesystems[0];
+  const containerFs = images.containerFilesystems[0] ?? imageFs;
   return {
     network: nodeNetwork(),
     fs: diskOf(context.node.rootDir),
     runtime: {
-      ...(imageFs?.fsId
-        ? {
-            imageFs: {
-              ...diskOf(imageFs.fsId.mountpoint),
-              ...used({
-                bytes: Number(imageFs.usedBytes?.value ?? 0n),
-                inodes: Number(imageFs.inodesUsed?.value ?? 0n),
-              }),
-            },
-          }
-        : {}),
-      containerFs: diskOf(
-        images.containerFilesystems[0]?.fsId?.mountpoint ||
-          imageFs?.fsId?.mountpoint ||
-          context.node.rootDir,
-      ),
+      imageFs: imageFs && runtimeFsOf(imageFs),
+      containerFs: containerFs ? runtimeFsOf(containerFs) : diskOf(context.node.rootDir),
     },
     rlimit: rlimitStats(),
     cpus: availableParallelism(),
@@ -241,6 +244,8 @@ export async function summary(
     containerUsages(context),
     onlyCpuAndMemory ? {} : otherNodeStats(context),
   ]);
+  const hasRunningContainer = ({ metadata }: coreV1.Pod): boolean =>
+    context.pleg.get(metadata.uid!).containers.some(({ state }) => state === "running");
   const statsOf = onlyCpuAndMemory ? podUsageStats : podStats;
   return {
     node: {
@@ -251,7 +256,7 @@ export async function summary(
       ...others,
     },
     pods: await Promise.all(
-      pods.map((pod) => {
+      pods.filter(hasRunningContainer).map((pod) => {
         const own = containers.filter((c) => c.podUid === pod.metadata.uid);
         return statsOf(context, pod, own, rateOf);
       }),

@@ -43,6 +43,7 @@ export interface ContainerUsage extends Usage {
   container: string;
   id: string;
   image: string;
+  createdAt: number;
   startedAt: number;
   /** Usage of the writable layer. */
   rootfs?: DiskUsage;
@@ -91,6 +92,7 @@ export async function containerUsages(
       id: found.id,
       image: found.image,
       swap: s.swap?.swapUsageBytes && Number(s.swap.swapUsageBytes.value),
+      createdAt: found.createdAt,
       startedAt: found.startedAt,
       rootfsPath: s.writableLayer?.fsId?.mountpoint,
       nanoCores: s.cpu?.usageNanoCores && Number(s.cpu.usageNanoCores.value),

@@ -1,7 +1,7 @@
 // A CRI server that runs nothing and records what a kubelet asks of it. The pod's annotation
 // EXIT_CODES says how its containers exit, and an image's name says what the image is like.
 import { join } from "node:path";
-import { create } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import * as pb from "../../../src/rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../../src/rpc/model/types.ts";
 import { createRpcServer, service } from "../../../src/rpc/server.ts";
@@ -69,6 +69,9 @@ export class RecordingRuntime {
    */
   keepsSandboxes = false;
   version = "1.0.0";
+  onStart: ((container: Container) => void) | undefined;
+  /** Answers ListContainerStats. */
+  stats: (running: Container[]) => MessageInitShape<typeof pb.ContainerStatsSchema>[] = () => [];
   /** The number of changes, by pod UID. */
   readonly #changes = new Map<string, number>();
   #listed = Promise.withResolvers<void>();
@@ -170,6 +173,7 @@ export class RecordingRuntime {
     const { sandbox, config, status } = container;
     const { name } = config.metadata!;
     Object.assign(status, { state: CONTAINER_RUNNING, startedAt: now() });
+    this.onStart?.(container);
     this.#changed(sandbox);
     try {
       this.#record("StartContainer", container);
@@ -396,7 +400,11 @@ export class RecordingRuntime {
       execSync: ({ cmd }) => ({ exitCode: cmd[0] === FAILING_COMMAND ? 1 : 0 }),
       reopenContainerLog: () => ({}),
       containerStats: () => ({}),
-      listContainerStats: () => ({}),
+      listContainerStats: () => ({
+        stats: this.stats(
+          [...this.#containers.values()].filter(({ status }) => status.state === CONTAINER_RUNNING),
+        ),
+      }),
       listPodSandboxStats: () => ({}),
     });
   }

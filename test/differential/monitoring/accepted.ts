@@ -116,13 +116,13 @@ const metricDifferences: readonly Row<RegExp>[] = [
     accepts: [
       prefixes(
         "dra_ force_cleaned_ reconstruct_volume_ volume_operation_total_ " +
-          "kubelet_(active_pods|cgroup_version|container_log|containers_per_pod|cpu_manager|cri_losing|evented_pleg|first_network|http|lifecycle_handler|managed_ephemeral|memory_manager|mirror_pods|node_startup|orphan) " +
+          "kubelet_(active_pods|cgroup_version|containers_per_pod|cpu_manager|cri_losing|evented_pleg|first_network|http|lifecycle_handler|managed_ephemeral|memory_manager|mirror_pods|node_startup|orphan) " +
           "kubelet_(pleg_discard|pod_in_progress|pod_start_sli|pod_start_total|pod_status_sync|pod_worker_start|restarted_pods|run_podsandbox|sleep_action|started_containers|topology_manager|volume_metric|working_pods)",
         "kubelet",
       ),
     ],
     difference:
-      "The kubelet has no metrics of its resource managers, HTTP server, startup, cleanup, pod workers' states or log sizes, and only one of the durations of a pod's start.",
+      "The kubelet has no metrics of its resource managers, HTTP server, startup, cleanup or pod workers' states, and only one of the durations of a pod's start.",
     reason: NOT_RECORDED,
   },
   {
