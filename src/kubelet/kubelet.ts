@@ -62,6 +62,7 @@ import type { StaticPodSource } from "./static-pod-source.ts";
 import type { TopologyManager } from "./topology/manager.ts";
 import { needsTopologyManager } from "./topology/settings.ts";
 import { volumesInUse } from "./volumes/csi-data.ts";
+import { adoptBlockVolumes } from "./volumes/upstream-devices.ts";
 
 export class Kubelet implements Component {
   readonly name = "kubelet";
@@ -171,6 +172,7 @@ export class Kubelet implements Component {
     // Keep these directories private: the kubelet's root may be world-readable, and pods control
     // the permissions of the volumes inside.
     for (const name of ["pods", "plugins"]) makePrivateDirectory(join(o.rootDir, name));
+    await adoptBlockVolumes(o.rootDir);
     const events = new EventRecorder(this.#eventTransport, {
       component: "kubelet",
       host: o.nodeName,
@@ -510,6 +512,6 @@ export class Kubelet implements Component {
       this.#events?.stop(),
       this.#server?.stop(),
     ]);
-    await Promise.all([this.#cri?.close(), this.#plugins.close()]);
+    await Promise.all([this.#cri?.close(), this.#plugins.close(), this.#context?.volumes.close()]);
   }
 }

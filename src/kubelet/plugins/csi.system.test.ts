@@ -238,8 +238,8 @@ test.skipIf(lacks("root"))(
       ];
     };
     await handOver();
-    expect(await after(Code.Unavailable)).toEqual(["2Gi", "NodeResizeInProgress"]);
-    expect(await after(Code.Internal)).toEqual(["2Gi", "NodeResizeInProgress", "NodeResizeError"]);
+    for (const code of [Code.Unavailable, Code.Internal])
+      expect(await after(code)).toEqual(["2Gi", "NodeResizeInProgress", "NodeResizeError"]);
     expect(await after(Code.OutOfRange)).toEqual([
       "2Gi",
       "NodeResizeInfeasible",

@@ -8,6 +8,9 @@ import { uniqueVolumeName } from "./csi-names.ts";
 /** Relative to the kubelet's root directory. */
 export const PLUGIN_DIR = "plugins/kubernetes.io/csi";
 
+/** Drivers and backup programs expect block volumes at upstream's paths. */
+export const DEVICES_DIR = `${PLUGIN_DIR}/volumeDevices`;
+
 export interface VolumeData {
   volumeHandle: string;
   driverName: string;

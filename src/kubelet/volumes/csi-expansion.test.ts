@@ -11,7 +11,7 @@ const INFEASIBLE = "1Gi NodeResizeInfeasible Other,NodeResizeError";
 test.each<[size: string, answers: (keyof typeof Code | "")[], status: string, failures: number]>([
   ["2Gi", [""], "2Gi undefined Other", 0],
   ["1Gi", ["Internal"], "1Gi NodeResizePending Other", 0],
-  ["2Gi", ["Unavailable"], "1Gi NodeResizeInProgress Other", 1],
+  ["2Gi", ["Unavailable"], FAILED, 1],
   ["2Gi", ["Internal", "Internal"], FAILED, 2],
   ["2Gi", ["FailedPrecondition"], FAILED, 0],
   ["2Gi", ["OutOfRange", ""], INFEASIBLE, 1],

@@ -2,7 +2,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { compareQuantity } from "../../api/quantity.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { Code, type RpcError } from "../../rpc/model/types.ts";
+import { Code, RpcError } from "../../rpc/model/types.ts";
 import { isFinalError, isInfeasible } from "./csi-errors.ts";
 import type { StagedVolume } from "./csi-staging.ts";
 import type { VolumeTarget } from "./plugin.ts";
@@ -56,7 +56,7 @@ function failedStatus(
   };
   return {
     conditions: [...conditions.filter((c) => c.type !== ERROR), condition],
-    ...((isInfeasible(error) || isSuperseded) && {
+    ...((isInfeasible(error) || (isSuperseded && isFinalError(error))) && {
       allocatedResourceStatuses: { storage: "NodeResizeInfeasible" },
     }),
   };
@@ -102,7 +102,7 @@ export async function expandIfNeeded(
   try {
     await grow(volume, size);
   } catch (error) {
-    if (!isFinalError(error)) throw error;
+    if (!(error instanceof RpcError)) throw error;
     if (updatesClaim) await host.csi.patchClaimStatus(claim, failedStatus(claim, size, error));
     // The driver cannot expand the volume online, so pods keep the current size.
     if (error.code === Code.FailedPrecondition) return;

@@ -14,9 +14,9 @@ import { formatRpcError } from "../cri/client.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import {
+  DEVICES_DIR,
   loadVolumeData,
   mountPathOf,
-  PLUGIN_DIR,
   removeEntry,
   removeMountPoint,
   saveVolumeData,
@@ -44,11 +44,9 @@ import {
   type VolumeTarget,
 } from "./plugin.ts";
 import { contextOptions, mountLabel } from "./selinux.ts";
-import { fileSystemUsage, type VolumeUsage } from "./usage.ts";
+import type { VolumeUsage } from "./usage.ts";
 
 const ATTACH_PERIOD = 500;
-/** Drivers and backup programs expect block volumes at upstream's paths. */
-const DEVICES_DIR = `${PLUGIN_DIR}/volumeDevices`;
 
 interface CsiVolume {
   driver: CsiDriver;
@@ -383,12 +381,13 @@ async function expand(csiVolume: CsiVolume, target: VolumeTarget): Promise<void>
  */
 const STATS_TIMEOUT = 10_000;
 
-export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage> {
+export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage | undefined> {
   const data = await loadVolumeData(path);
   const driver = data && host.csi.driver(data.driverName);
-  if (!driver?.hasCapability("GET_VOLUME_STATS")) return fileSystemUsage(path);
+  if (!driver?.hasCapability("GET_VOLUME_STATS")) return undefined;
+  const volumePath = driver.pathFor(mountPathOf(host.csi.rootDir, path, data));
   const { usage: parts } = await driver.node.nodeGetVolumeStats(
-    { volumeId: data!.volumeHandle, volumePath: driver.pathFor(path) },
+    { volumeId: data!.volumeHandle, volumePath },
     { timeout: STATS_TIMEOUT },
   );
   if (parts.length === 0) throw new VolumeError("NodeGetVolumeStats returned no usage");
@@ -405,7 +404,7 @@ export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage
   };
 }
 
-/** This function and `reconcile` implement MountPlugin. */
+/** This function and the next two implement MountPlugin. */
 export async function setUp(source: VolumeSource<"csi">, target: VolumeTarget): Promise<void> {
   const csiVolume = await mount(source, target);
   const { fsGroup: group, fsGroupChangePolicy: policy } = target.pod.spec.securityContext ?? {};
@@ -429,7 +428,18 @@ export async function setUp(source: VolumeSource<"csi">, target: VolumeTarget): 
       saveVolumeData(target.path, { ...data!, fsGroup: String(group) });
     }
   }
+  if (isBlock(target)) {
+    const name = JSON.stringify(volume!.metadata.name);
+    const dir = JSON.stringify(csiVolume.driver.pathFor(dirname(deviceLinkOf(target.path))));
+    const message = `MapVolume.MapPodDevice succeeded for volume ${name} volumeMapPath ${dir}`;
+    target.host.csi.event({ pod: target.pod }, "Normal", "SuccessfulMountVolume", message);
+  }
   await expand(csiVolume, target);
+}
+
+/** Leaves the files' group alone, because the pod is running. */
+export async function remount(source: VolumeSource<"csi">, target: VolumeTarget): Promise<void> {
+  await mount(source, target);
 }
 
 export async function reconcile(source: VolumeSource<"csi">, target: VolumeTarget): Promise<void> {

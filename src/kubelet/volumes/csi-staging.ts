@@ -2,6 +2,7 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import { mountTable } from "../../platform/linux/mount-table.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { realClock } from "../../platform/time/clock.ts";
@@ -20,7 +21,8 @@ import {
 } from "./csi-data.ts";
 import { CALL_TIMEOUT, isFinalError } from "./csi-errors.ts";
 import { stagingDir, uniqueVolumeName } from "./csi-names.ts";
-import { type CsiHost, MAX_PERIODIC_WAIT } from "./plugin.ts";
+import { otherMountsOf } from "./mount-references.ts";
+import { type CsiHost, MAX_PERIODIC_WAIT, VolumeError } from "./plugin.ts";
 
 const log = logger("kubelet");
 
@@ -99,6 +101,12 @@ export async function stage(
 async function unstage(csi: CsiHost, id: VolumeId, state: StagedVolume): Promise<void> {
   const staged = await loadStaged(csi, id);
   if (staged && (await publishedVolumes(csi.rootDir)).has(nameOf(id))) return;
+  // The disk would be detached under such a mount.
+  const others = staged && !staged.vacant ? otherMountsOf(recordPath(csi, id), mountTable()) : [];
+  if (others.length > 0)
+    throw new VolumeError(
+      `the device mount path ${JSON.stringify(recordPath(csi, id))} is still mounted by other references [${others.join(" ")}]`,
+    );
   // A call that fails may still have unmounted it.
   state.isStaged = false;
   const target = staged && !staged.vacant && (await stagingTargetPath(csi, id));

@@ -11,6 +11,7 @@ export const csi: MountPlugin<"csi"> = {
   setUp: async (source, target) => (await mounts()).setUp(source, target),
   tearDown: async (path, host) => (await mounts()).tearDown(path, host),
   usage: async (path, host) => (await mounts()).usage(path, host),
+  remount: async (source, target) => (await mounts()).remount(source, target),
   reconcile: async (source, target) => (await mounts()).reconcile(source, target),
   async releaseUnused(host) {
     if ((await listStagedVolumes(host.csi.rootDir)).length === 0) return;

@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
+import { deviceUsage } from "./block-devices.ts";
 import { localDevice } from "./local-device.ts";
 import type { VolumeTarget } from "./plugin.ts";
 
-const programs = ["losetup", "mkfs.ext4", "blkid"];
+const programs = ["losetup", "mkfs.ext4", "blkid", "fsck", "debugfs"];
 const dir = mkdtempSync(join(tmpdir(), "device-"));
 const file = join(dir, "disk");
 writeFileSync(file, "");
@@ -21,7 +22,7 @@ const device = found?.stdout.trim();
 if (!device) rmSync(dir, { recursive: true });
 
 test.skipIf(lacks("root", ...programs, ["a free loop device", Boolean(device)]))(
-  "pods share a device that is formatted at its first use, and never again",
+  "pods share a device that is formatted at its first use, and later checked with fsck",
   async () => {
     try {
       const setUp = (name: string, fsType?: string) =>
@@ -29,6 +30,7 @@ test.skipIf(lacks("root", ...programs, ["a free loop device", Boolean(device)]))
           path: join(dir, name),
         } as VolumeTarget);
       await Promise.all([setUp("a"), setUp("b")]);
+      expect((await deviceUsage(device!)).capacity.bytes).toBe(8 * 2 ** 20);
       writeFileSync(join(dir, "a/file"), "kept");
       expect(readFileSync(join(dir, "b/file"), "utf8")).toBe("kept");
       await setUp("a");
@@ -44,6 +46,11 @@ test.skipIf(lacks("root", ...programs, ["a free loop device", Boolean(device)]))
       await expect(setUp("d", "xfs")).rejects.toThrow(
         `failed to mount ${device} as xfs: it already contains ext4`,
       );
+      detachAllUnder(dir);
+      // Marks the file system as having errors, and damages its root directory.
+      for (const request of ["ssv state 2", "clri <2>"])
+        await run(["debugfs", "-w", "-R", request, device!]);
+      await expect(setUp("f")).rejects.toThrow("'fsck' found errors on device");
     } finally {
       detachAllUnder(dir);
       await run(["losetup", "-d", device!]);

@@ -16,6 +16,7 @@ import { volumeModeError } from "../../pod/volumes.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { metrics } from "../model/metrics.ts";
+import { deviceUsage, HeldDevices } from "./block-devices.ts";
 import { EXCLUSIVE_VOLUMES_DIR, ExclusiveVolumes } from "./exclusive.ts";
 import { LOCAL_VOLUMES_DIR, type LocalVolume, LocalVolumeUsers } from "./local-users.ts";
 import {
@@ -30,6 +31,7 @@ import {
   type VolumeType,
 } from "./plugin.ts";
 import { volumePlugins } from "./plugins.ts";
+import { unmapUpstreamDevices } from "./upstream-devices.ts";
 import { directoryUsage, fileSystemUsage, type VolumeUsage } from "./usage.ts";
 
 const log = logger("kubelet");
@@ -67,6 +69,8 @@ interface ResolvedVolume extends Volume {
   /** Set for a local PersistentVolume with a file system. */
   local?: LocalVolume | undefined;
   source: VolumeSource<VolumeType>;
+  /** Whether only an earlier kubelet has set it up. */
+  isInherited?: boolean;
 }
 
 /** Throws if the UID is not a safe directory name. A static pod's UID comes from its manifest. */
@@ -138,6 +142,7 @@ export class VolumeManager {
   /** Serializes plugin calls per volume path. */
   readonly #lock = new KeyedLock();
   readonly #localUsers: LocalVolumeUsers;
+  readonly #devices = new HeldDevices();
 
   constructor(options: VolumeOptions) {
     this.#options = options;
@@ -190,7 +195,7 @@ export class VolumeManager {
     const resolved = await this.#resolve(pod, volume);
     if (resolved.isProjected) return this.#setUp(pod, volume.name, resolved);
     if (resolved.local) await this.#localUsers.adopt(resolved.local);
-    this.#markSetUp(pod, volume.name, resolved);
+    await this.#markSetUp(pod, volume.name, { ...resolved, isInherited: true });
   }
 
   /** Returns the usage of a pod's volumes by name, except hostPath volumes. */
@@ -208,13 +213,13 @@ export class VolumeManager {
 
   async #measure(pod: coreV1.Pod): Promise<PodVolumeUsage> {
     const resolved = [...(this.#volumes.get(pod.metadata.uid!) ?? [])].filter(
-      ([, { claim, plugin, block }]) => !block && (claim || !plugin.path),
+      ([, { claim, plugin }]) => claim || !plugin.path,
     );
     const usages = await Promise.all(
-      resolved.map(async ([name, { path, claim, plugin }]) => {
+      resolved.map(async ([name, { path, claim, plugin, block }]) => {
         try {
-          const usage = await (plugin.usage?.(path, this.#options) ??
-            (claim ? fileSystemUsage(path) : directoryUsage(path)));
+          const ownUsage = block ? deviceUsage : claim ? fileSystemUsage : directoryUsage;
+          const usage = (await plugin.usage?.(path, this.#options)) ?? (await ownUsage(path));
           return [[name, { ...usage, ...(claim ? { claim } : {}) }] as const];
         } catch (error) {
           // One broken mount must not break statistics and eviction for the whole node.
@@ -253,7 +258,7 @@ export class VolumeManager {
       );
     });
     if (resolved.local) await this.#localUsers.add(resolved.local);
-    this.#markSetUp(pod, name, resolved);
+    await this.#markSetUp(pod, name, resolved);
   }
 
   #operationsOf(uid: string): PodOperations {
@@ -275,11 +280,14 @@ export class VolumeManager {
     await call.finally(() => calls.delete(call));
   }
 
-  #markSetUp(pod: coreV1.Pod, name: string, resolved: ResolvedVolume): void {
+  async #markSetUp(pod: coreV1.Pod, name: string, resolved: ResolvedVolume): Promise<void> {
     if (resolved.target.signal?.aborted) return;
     this.#exclusive.claim(resolved.target);
     const uid = pod.metadata.uid!;
     this.#volumes.set(uid, (this.#volumes.get(uid) ?? new Map()).set(name, resolved));
+    // The link to an inherited CSI device may not exist before its remount.
+    if (resolved.block && !(resolved.isInherited && resolved.plugin.remount))
+      await this.#devices.hold(uid, resolved.path);
   }
 
   async #resolve(
@@ -352,10 +360,10 @@ export class VolumeManager {
   async reconcile(): Promise<[pod: coreV1.Pod, error: unknown][]> {
     const clock = this.#options.csi.clock ?? realClock;
     for (const resolved of [...this.#volumes.values()].flatMap((each) => [...each.values()])) {
-      const { plugin, source, target, path } = resolved;
+      const { plugin, target, path } = resolved;
       if (!plugin.reconcile || this.#reconciling.has(path)) continue;
       this.#reconciling.add(path);
-      const work = this.#call(resolved, () => plugin.reconcile!(source as never, target))
+      const work = this.#call(resolved, () => this.#reconcileVolume(resolved))
         .catch((error: unknown) => void this.#reconcileErrors.push([target.pod, error]))
         .finally(() => this.#reconciling.delete(path));
       await waitAtMost(work, MAX_PERIODIC_WAIT, clock);
@@ -366,6 +374,21 @@ export class VolumeManager {
           .releaseUnused?.(this.#options)
           .catch((error: unknown) => log.warn("Failed to release unused volumes", { err: error }));
     return this.#reconcileErrors.splice(0);
+  }
+
+  async #reconcileVolume(resolved: ResolvedVolume): Promise<void> {
+    const { plugin, source, target } = resolved;
+    if (resolved.isInherited) {
+      await plugin.remount?.(source as never, target);
+      resolved.isInherited = false;
+      await this.#markSetUp(target.pod, target.name, resolved);
+    }
+    await plugin.reconcile!(source as never, target);
+  }
+
+  /** Closes the devices that this kubelet holds open. */
+  close(): Promise<void> {
+    return this.#devices.releaseAll();
   }
 
   /**
@@ -392,6 +415,8 @@ export class VolumeManager {
     this.#volumes.delete(uid);
     this.#options.tokens.forget(uid);
     this.#options.certificates?.forget(uid);
+    await this.#devices.release(uid);
+    await unmapUpstreamDevices(this.#options.rootDir, uid);
     for (const plugin of this.#plugins.values())
       if (!("resolve" in plugin) && plugin.tearDown) await this.#tearDownWith(plugin, uid);
     if (!keepPodDir) return removePodDir(this.#options.rootDir, uid);

@@ -19,9 +19,11 @@ interface MountArguments {
 
 /** As upstream, the deprecated annotation overrides the field. */
 export const mountOptionsOf = (volume: coreV1.PersistentVolume | undefined): readonly string[] =>
-  volume?.metadata.annotations?.["volume.beta.kubernetes.io/mount-options"]?.split(",") ??
-  volume?.spec.mountOptions ??
-  [];
+  (
+    volume?.metadata.annotations?.["volume.beta.kubernetes.io/mount-options"]?.split(",") ??
+    volume?.spec.mountOptions ??
+    []
+  ).filter(Boolean);
 
 /** Runs a command. Throws VolumeError with its stderr if it fails. */
 export async function runOrThrow(argv: readonly string[], timeout?: number): Promise<void> {

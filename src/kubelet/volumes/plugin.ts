@@ -156,8 +156,13 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
    * Tears down a volume using only on-disk state. By default, everything is unmounted and deleted.
    */
   tearDown?(path: string, host: VolumeHost): Promise<void>;
-  /** Reports usage if it cannot be read from the file system. */
-  usage?(path: string, host: VolumeHost): Promise<VolumeUsage>;
+  /** Reports usage, or undefined if it is to be read from the file system or the device. */
+  usage?(path: string, host: VolumeHost): Promise<VolumeUsage | undefined>;
+  /**
+   * Called, until it succeeds, for a volume that an earlier kubelet has set up for a running pod. It
+   * must come with `reconcile`.
+   */
+  remount?(source: VolumeSource<T>, target: VolumeTarget): Promise<void>;
   /** Called periodically while a pod uses the volume. */
   reconcile?(source: VolumeSource<T>, target: VolumeTarget): Promise<void>;
   /** Called periodically to release what no pod uses any more. */

@@ -16,6 +16,8 @@ const table = mountTable(
 test("a path is on its deepest and most recent mount", () => {
   expect(mountOf("/data/volumes/pvc", table)).toEqual({
     device: "/dev/mapper/my disk",
+    deviceNumber: "8:3",
+    root: "/",
     type: "xfs",
     mountPoint: "/data",
     propagation: "shared",

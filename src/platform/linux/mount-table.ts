@@ -9,6 +9,10 @@ export const unescapeMountField = (field: string): string =>
 
 export interface MountInfo {
   device: string;
+  /** MAJOR:MINOR */
+  deviceNumber: string;
+  /** The directory of the file system that is mounted. */
+  root: string;
   type: string;
   mountPoint: string;
   /**
@@ -33,10 +37,12 @@ export function mountTable(
     .filter((line) => line !== "")
     .map((line) => {
       const [left = "", right = ""] = line.split(" - ");
-      const [, , , , mountPoint = "", , ...tags] = left.split(" ");
+      const [, , deviceNumber = "", root = "", mountPoint = "", , ...tags] = left.split(" ");
       const [type = "", device = ""] = right.split(" ");
       return {
         device: unescapeMountField(device),
+        deviceNumber,
+        root: unescapeMountField(root),
         type,
         mountPoint: unescapeMountField(mountPoint),
         propagation: propagationOf(tags),

@@ -1,7 +1,8 @@
 // What happens to volumes. Each scenario has volumes of its own, and returns what it has seen.
-import { existsSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../../../src/api/gen/core/v1.ts";
+import { bindMount, detachMount } from "../../../../src/platform/linux/mount.ts";
 import type * as csi from "../../../../src/rpc/gen/csi/v1_pb.ts";
 import { Code } from "../../../../src/rpc/model/types.ts";
 import type { Method } from "./driver.ts";
@@ -40,8 +41,7 @@ const failsToExpand =
     await node.start(name);
     await node.grow(name, PENDING);
     const event = await node.event("Pod", name, /^VolumeResizeFailed$/);
-    // Upstream also sets NodeResizeError while the outcome is unknown, and we do not.
-    return code === "Unavailable" ? event : [event, await node.claimStatus(name)];
+    return [event, await node.claimStatus(name)];
   };
 
 const startFailures = (["Stage", "Publish"] as const).flatMap((method) =>
@@ -86,6 +86,30 @@ export const scenarios: Record<string, Scenario> = {
     plain.faults.delete("Unstage busy");
     await node.called("busy", "Unstage");
     return plain.callsOf("busy");
+  },
+
+  async "the staging directory is also mounted elsewhere"(node) {
+    const { plain } = node.drivers;
+    await node.bind("backed-up");
+    await node.start("backed-up");
+    const request = plain.requests.get("Stage backed-up") as csi.NodeStageVolumeRequest;
+    const copy = join(request.stagingTargetPath.replace(/\/root\/.*/, ""), "backup");
+    mkdirSync(copy);
+    bindMount(request.stagingTargetPath, copy);
+    try {
+      await node.stop("backed-up");
+      // Meanwhile, another volume goes through all of its steps.
+      await node.bind("marker");
+      await node.start("marker");
+      await node.stop("marker");
+      await node.called("marker", "Unstage");
+      const whileMounted = plain.callsOf("backed-up");
+      detachMount(copy);
+      await node.called("backed-up", "Unstage");
+      return whileMounted;
+    } finally {
+      detachMount(copy);
+    }
   },
 
   async "the Secret of NodePublishVolume is missing"(node) {
@@ -136,6 +160,7 @@ export const scenarios: Record<string, Scenario> = {
       permissions,
       statSync(hostPath).rdev === statSync(plain.device).rdev,
     ]);
+    const event = await node.event("Pod", "raw", /^SuccessfulMountVolume$/);
     await node.grow("raw", PENDING);
     await node.until("expansion", async () => (await node.claimStatus("raw")) === "2Gi");
     const request = plain.requests.get("Publish raw") as csi.NodePublishVolumeRequest;
@@ -148,7 +173,8 @@ export const scenarios: Record<string, Scenario> = {
         .replace(metadata.uid!, "UID")
         .replace(node.side.name, "NODE"),
     );
-    return [devices, request.volumeCapability, paths, plain.callsOf("raw")];
+    const summary = event.replace(/ \w+MapPath .*/, "");
+    return [devices, request.volumeCapability, paths, summary, plain.callsOf("raw")];
   },
 
   async "a volume is expanded while another one's expansion hangs"(node) {
@@ -322,10 +348,10 @@ export const restartOfKubelet: Scenario = async (node) => {
   const refusal = await node.event("Pod", "owned.a", FAILURE);
   await node.gone("deleted");
   for (const name of ["forced", "deleted"]) await node.called(name, "Unstage");
-  // Upstream repeats NodeStageVolume and NodePublishVolume for running pods, and we do not.
+  await node.called("kept", "Publish", 2);
   const releases = (name: string): string[] =>
     plain.callsOf(name).filter((call) => call.startsWith("Un"));
-  const whileRunning = releases("kept");
+  const whileRunning = plain.callsOf("kept");
   await node.stop("kept");
   await node.called("kept", "Unstage");
   return [refusal, whileRunning, ...["forced", "deleted", "kept"].map(releases)];
