@@ -293,13 +293,13 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "hosts stop",
-        lock: "shared",
+        lock: "alone",
         summary: "Shuts isolated nodes down, as 'docker stop' does with kind's",
         load: async () => (await import("./cluster/hosts/power.ts")).stop,
       },
       {
         name: "hosts start",
-        lock: "shared",
+        lock: "alone",
         summary: "Boots isolated nodes that were stopped",
         load: async () => (await import("./cluster/hosts/power.ts")).start,
       },

@@ -29,7 +29,7 @@ const IS_WHOLE = `kubun status --name dev; kubectl get secret kept -o yaml | gre
 const crashWhen = (line: string, condition: string): string =>
   `${line} >old.log 2>&1 & command=$!
   until ${condition}; do kill -0 $command; sleep 0.002; done
-  all=$(${PROCESSES}); kill -STOP $command $all || true; kill -KILL $command $all $(${PROCESSES}) || true`;
+  all=$(${PROCESSES} || true); kill -STOP $command $all || true; kill -KILL $command $all $(${PROCESSES}) || true`;
 
 const interruptions: [name: string, byOld: string, byNew: string][] = [
   ["a stop", signalAt("KILL", "old down --name dev", "vfork"), UP],
@@ -113,7 +113,10 @@ for (const commit of lastTwoReleases)
       "is deleted after its purge was killed",
       async () => {
         await using host = await usedHost();
-        await host.sh(signalAt("KILL", "old down --name dev --purge", "openat", `${DEV}/pki`));
+        const volume = `${DEV}/node/volumes/data`;
+        await host.sh(`mkdir -p ${volume}; (cd ${volume}; seq 30000 | xargs touch)
+          ${crashWhen("old down --name dev --purge", `[ $(ls -f ${volume} | wc -l) -lt 30000 ]`)}
+          test -e ${DEV}/cluster.json`);
         await expectPurged(host);
       },
       TIMEOUT,
