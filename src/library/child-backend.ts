@@ -39,6 +39,9 @@ class MirroredClock extends OffsetClock {
   }
 }
 
+/** Beyond this, the child holds events back, and treats the reader as any slow watcher. */
+const MAX_UNREAD = 1000;
+
 /** Yields the events of a watch, or the text of a log. */
 async function* stream<T>(
   connection: Connection,
@@ -53,15 +56,19 @@ async function* stream<T>(
   let events: T[] = [];
   let hasEnded = false;
   let wake = () => {};
+  let resume: (() => void) | undefined;
   const finish = () => {
     hasEnded = true;
     wake();
   };
   const finalReply = connection.call(
     call,
-    (progress) => {
+    (progress, setPaused) => {
       if ("opened" in progress) return opened?.();
-      events.push(progress.event as T);
+      if (events.push(progress.event as T) === MAX_UNREAD) {
+        setPaused(true);
+        resume = () => setPaused(false);
+      }
       wake();
     },
     abortController.signal,
@@ -72,6 +79,8 @@ async function* stream<T>(
       if (events.length === 0) await new Promise<void>((resolve) => (wake = resolve));
       const batch = events;
       events = [];
+      resume?.();
+      resume = undefined;
       for (const event of batch) {
         if (signal.aborted) return;
         yield event;

@@ -20,7 +20,7 @@ import {
 interface Pending {
   resolve(value: unknown): void;
   reject(error: Error): void;
-  progress?(progress: Progress): void;
+  progress?(progress: Progress, setPaused: (isPaused: boolean) => void): void;
 }
 
 export class Connection {
@@ -92,7 +92,10 @@ export class Connection {
 
   #receive(reply: Reply): void {
     const pending = this.#pending.get(reply.id);
-    if ("opened" in reply || "event" in reply) pending?.progress?.(reply);
+    if ("opened" in reply || "event" in reply)
+      pending?.progress?.(reply, (isPaused) =>
+        this.#child.stdin.write(encode({ id: reply.id, isPaused })),
+      );
     else if ("error" in reply) pending?.reject(decodeError(reply.error));
     else pending?.resolve(reply.value);
   }

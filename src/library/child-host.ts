@@ -17,6 +17,9 @@ const clusters = new Map<number, Backend>();
 /** The watches, logs and checks that are running, by the ID of their request. */
 const cancelable = new Map<number, AbortController>();
 
+/** The watches and logs whose reader is behind. */
+const paused = new Map<number, PromiseWithResolvers<void>>();
+
 const send = (reply: Reply): void => void process.stdout.write(encode(reply));
 
 const invoke = (object: object, method: string, args: readonly unknown[]): unknown =>
@@ -32,10 +35,20 @@ async function stream(id: number, backend: Backend, { as, method, args }: Call):
       method === "logs"
         ? transport.logs!(args[0] as LogRequest, end.signal)
         : transport.watch(args[0] as Target, { ...(args[1] as WatchOptions), opened }, end.signal);
-    for await (const event of events) send({ id, event });
+    for await (const event of events) {
+      send({ id, event });
+      if (paused.has(id)) await paused.get(id)!.promise;
+    }
   } finally {
     cancelable.delete(id);
+    paused.delete(id);
   }
+}
+
+function setPaused(id: number, isPaused: boolean): void {
+  paused.get(id)?.resolve();
+  if (isPaused && cancelable.has(id)) paused.set(id, Promise.withResolvers());
+  else paused.delete(id);
 }
 
 async function check(id: number, request: CheckRequest): Promise<unknown> {
@@ -81,8 +94,11 @@ function exit(): void {
   clusters.clear();
 }
 
-readMessages<Request>(process.stdin, ({ id, call }) => {
-  if (!call) return cancelable.get(id)?.abort();
+readMessages<Request>(process.stdin, ({ id, call, isPaused }) => {
+  if (!call) {
+    if (isPaused === undefined) cancelable.get(id)?.abort();
+    return setPaused(id, isPaused === true);
+  }
   perform(id, call).then(
     (value) => send({ id, value }),
     (error: unknown) => send({ id, error: encodeError(error) }),

@@ -13,10 +13,12 @@ export interface Call {
   args: readonly unknown[];
 }
 
-/** A request without `call` cancels the watch, log or check with this ID. */
+/** A request with only an ID cancels that watch, log or check. */
 export interface Request {
   id: number;
   call?: Call;
+  /** Holds back the events of a watch or a log, or lets them flow again. */
+  isPaused?: boolean;
 }
 
 /** The intermediate messages that a watch or a log sends before its final reply. */
