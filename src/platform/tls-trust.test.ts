@@ -157,3 +157,20 @@ describe("the machine's CAs", () => {
     expect(await status(ofC.url)).toBe(200);
   });
 });
+
+test("on macOS, the Keychain's CAs are trusted too", async () => {
+  const { cert } = issueCertificate({ commonName: "company", isCa: true, ...times });
+  const program = `
+    Object.defineProperty(process, "platform", { value: "darwin" });
+    process.getBuiltinModule("node:tls").getCACertificates = (store) => store === "system" ? [process.argv[2]] : [];
+    const { systemCAs } = await import(process.argv[1]);
+    console.log([{}, { SSL_CERT_FILE: "/dev/null" }].map((env) => systemCAs(env).includes(process.argv[2].trim())).join());`;
+  const argv = [
+    process.execPath,
+    "-e",
+    program,
+    join(import.meta.dir, "tls-trust.ts"),
+    `\n${cert}`,
+  ];
+  expect(await new Response(Bun.spawn(argv).stdout).text()).toBe("true,false\n");
+});

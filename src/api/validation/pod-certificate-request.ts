@@ -4,7 +4,7 @@ import { Buffer } from "../../platform/buffer.ts";
 import { publicKeyOfCsr } from "../../platform/crypto/certificate-request.ts";
 import { spkiOf } from "../../platform/crypto/x509/certificate.ts";
 import { type PemBlock, pemBlocks } from "../../platform/crypto/x509/pem.ts";
-import { type CertificateFields, readCertificate } from "../../platform/crypto/x509/read.ts";
+import { type Certificate, parseCertificate } from "../../platform/tls/x509/certificate.ts";
 import { deepEqual } from "../equal.ts";
 import type * as certificates from "../gen/certificates/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
@@ -90,16 +90,16 @@ export function validateRequestSpec(spec: Partial<Spec>, errors: Errors): void {
     );
 }
 
-function tryParseCertificate({ bytes }: PemBlock): CertificateFields | undefined {
+function tryParseCertificate({ bytes }: PemBlock): Certificate | undefined {
   try {
-    return readCertificate(bytes);
+    return parseCertificate(bytes);
   } catch {
     return undefined;
   }
 }
 
-function validateLeafNames({ names }: CertificateFields, errors: Errors): void {
-  for (const name of names?.dnsNames ?? []) {
+function validateLeafNames({ altNames }: Certificate, errors: Errors): void {
+  for (const name of altNames?.dnsNames ?? []) {
     if (!name)
       errors.invalid(CHAIN_FIELD, name, "leaf certificate should not contain empty DNSName");
     if (name.includes(".."))
@@ -111,7 +111,7 @@ function validateLeafNames({ names }: CertificateFields, errors: Errors): void {
         "leaf certificate's DNSName should not start or end with '.'",
       );
   }
-  for (const address of names?.emailAddresses ?? [])
+  for (const address of altNames?.emails ?? [])
     if (!/^[^\s@]+@[^\s@]+$/.test(address))
       errors.invalid(
         CHAIN_FIELD,
@@ -126,7 +126,7 @@ function validateLeafNames({ names }: CertificateFields, errors: Errors): void {
  */
 function validateTimes(
   status: Status,
-  { notBefore, notAfter }: CertificateFields,
+  { notBefore, notAfter }: Certificate,
   maxSeconds: number,
   now: number,
   errors: Errors,
@@ -170,7 +170,7 @@ function validateIssuedCertificate(status: Status, spec: Spec, now: number, erro
   validateLeafNames(leaf, errors);
   if (
     !spkiOf(publicKeyOfCsr(Buffer.from(spec.stubPKCS10Request!, "base64")).key).equals(
-      leaf.publicKey,
+      leaf.publicKey.encoded,
     )
   )
     return invalid("leaf certificate was not issued to the requested public key");

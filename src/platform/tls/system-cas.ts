@@ -45,11 +45,24 @@ export function certificatesIn(texts: readonly (string | undefined)[]): string[]
   return [...blocks].filter((block) => attempt(() => new X509Certificate(block)) !== undefined);
 }
 
+// The compiler would replace `process.platform` with a constant, which a test could not change.
+const { platform } = process;
+let keychain: string[] | undefined;
+
+/** On macOS, Go asks the Keychain. The runtime lists the CAs that its trust settings allow. */
+function keychainCAs(env: Environment): string[] {
+  if (platform !== "darwin" || env.SSL_CERT_FILE || env.SSL_CERT_DIR) return [];
+  // Older runtimes lack the function.
+  keychain ??=
+    attempt(() => process.getBuiltinModule("node:tls").getCACertificates("system")) ?? [];
+  return keychain;
+}
+
 let cached: { version: string; pem: string } | undefined;
 
 /**
  * The machine's CAs as PEM: what Go's `x509.SystemCertPool` finds, with SSL_CERT_FILE and
- * SSL_CERT_DIR, plus NODE_EXTRA_CA_CERTS. A machine without a trust store gets the runtime's public
+ * SSL_CERT_DIR, plus NODE_EXTRA_CA_CERTS and the Keychain. A machine without a trust store gets the runtime's public
  * CAs. The store is read on first use and again after it has changed, so a new CA needs no restart.
  */
 export function systemCAs(env: Environment = process.env): string {
@@ -68,7 +81,9 @@ export function systemCAs(env: Environment = process.env): string {
     const roots = store.length > 0 ? store : process.getBuiltinModule("node:tls").rootCertificates;
     cached = {
       version,
-      pem: [...new Set([...roots, ...certificatesIn(extra.map(textOf))])].join("\n"),
+      pem: [
+        ...new Set([...roots, ...certificatesIn([...extra.map(textOf), ...keychainCAs(env)])]),
+      ].join("\n"),
     };
   }
   return cached.pem;

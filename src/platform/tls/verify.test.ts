@@ -60,6 +60,23 @@ test("a change of any byte of a chain is refused", () => {
     }
 });
 
+test("GODEBUG=x509negativeserial=1 accepts a negative serial number, and the error names it", () => {
+  const { presented, host, ca } = serverChain("a negative serial number");
+  const before = process.env.GODEBUG;
+  const verifyWith = (setting: string) => () => {
+    process.env.GODEBUG = setting;
+    return verifyServer(presented, host, ca);
+  };
+  try {
+    expect(verifyWith("http2client=0,x509negativeserial=1")).not.toThrow();
+    for (const setting of ["", "x509negativeserial=1,x509negativeserial=0"])
+      expect(verifyWith(setting)).toThrow("set GODEBUG=x509negativeserial=1");
+  } finally {
+    if (before === undefined) delete process.env.GODEBUG;
+    else process.env.GODEBUG = before;
+  }
+});
+
 test("many intermediates of one name end the search (CVE-2018-16875)", () => {
   const plan = planWith("serverAuth", "an intermediate");
   const [middle] = plan.intermediates;

@@ -6,7 +6,7 @@ import { systemCAs } from "./system-cas.ts";
 import { type Certificate, parseCertificate, type Validity } from "./x509/certificate.ts";
 import { type Pool, poolOf, type VerifyOptions, verifyChain } from "./x509/chain.ts";
 import { CertificateError } from "./x509/error.ts";
-import { MIN_RSA_BITS } from "./x509/signature.ts";
+import { MIN_RSA_BITS } from "./x509/public-key.ts";
 import { latin1 } from "./x509/values.ts";
 
 export type { Validity };

@@ -1,7 +1,7 @@
 import { Buffer } from "../../../platform/buffer.ts";
 import { publicKeyOfCsr } from "../../../platform/crypto/certificate-request.ts";
 import { pemBlocks } from "../../../platform/crypto/x509/pem.ts";
-import { readCertificate } from "../../../platform/crypto/x509/read.ts";
+import { parseCertificate } from "../../../platform/tls/x509/certificate.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as certificates from "../../gen/certificates/v1.ts";
 import { pathSegment } from "../../names.ts";
@@ -34,7 +34,7 @@ function certificateProblem(base64: string | undefined): string | undefined {
       return `only CERTIFICATE PEM blocks are allowed, found ${JSON.stringify(type)}`;
     if (hasHeaders) return "no PEM block headers are permitted";
     try {
-      readCertificate(bytes);
+      parseCertificate(bytes);
     } catch {
       return "x509: malformed certificate";
     }

@@ -1,6 +1,6 @@
 import { Buffer } from "../../../platform/buffer.ts";
 import { type PemBlock, pemBlocks } from "../../../platform/crypto/x509/pem.ts";
-import { readCertificate } from "../../../platform/crypto/x509/read.ts";
+import { parseCertificate } from "../../../platform/tls/x509/certificate.ts";
 import type * as certificates from "../../gen/certificates/v1.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
 import type { Errors } from "../../validation/errors.ts";
@@ -14,7 +14,9 @@ function anchorProblem({ type, hasHeaders, bytes }: PemBlock): string | undefine
   if (type !== "CERTIFICATE") return `has bad block type: ${type}`;
   if (hasHeaders) return "has PEM block headers";
   try {
-    return readCertificate(bytes).isCa ? undefined : "does not have the CA bit set";
+    return parseCertificate(bytes).basicConstraints?.isCa
+      ? undefined
+      : "does not have the CA bit set";
   } catch {
     return "does not parse as X.509";
   }

@@ -5,6 +5,7 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { bitLen } from "@noble/curves/utils.js";
 import { Buffer } from "../../buffer.ts";
 import { createHash, type HashName } from "../../hash.ts";
+import { parseCertificate } from "../../tls/x509/certificate.ts";
 import { isSignedBy } from "./algorithms.ts";
 import { parseChildren, parseElements } from "./der.ts";
 import {
@@ -21,7 +22,6 @@ import {
 } from "./key-formats.ts";
 import type * as native from "./keys.ts";
 import { encodePem, pemBlocks } from "./pem.ts";
-import { readCertificate } from "./read.ts";
 import { verifyPkcs1, verifyPss } from "./rsa-verify.ts";
 
 export const constants = { RSA_PKCS1_PSS_PADDING: 6, RSA_PSS_SALTLEN_DIGEST: -1 } as const;
@@ -159,11 +159,11 @@ export class X509Certificate {
   constructor(input: string | Uint8Array) {
     const raw = typeof input === "string" ? findPemBlock(input, "CERTIFICATE") : Buffer.from(input);
     if (!raw) throw new Error("the PEM text has no certificate");
-    const { notBefore, notAfter, publicKey } = readCertificate(raw);
+    const { notBefore, notAfter, publicKey } = parseCertificate(raw);
     this.raw = raw;
     this.validFromDate = new Date(notBefore);
     this.validToDate = new Date(notAfter);
-    this.#spki = publicKey;
+    this.#spki = publicKey.encoded;
   }
 
   get publicKey(): KeyObject {

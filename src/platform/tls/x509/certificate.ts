@@ -1,8 +1,9 @@
-// Parses a certificate for verification, and refuses what Go's x509.ParseCertificate refuses.
+// Parses a certificate, and refuses what Go's x509.ParseCertificate refuses.
 import { constructedTag, type Element, oidOf, parseElements, primitiveTag, Tag } from "./der.ts";
 import { CertificateError } from "./error.ts";
 import { type Extensions, parseExtensions } from "./extensions.ts";
-import { type PublicKey, parsePublicKey, type Signed } from "./signature.ts";
+import { hasGodebug } from "./godebug.ts";
+import { type PublicKey, parsePublicKey } from "./public-key.ts";
 import {
   bitsOf,
   childrenOf,
@@ -18,6 +19,13 @@ import {
 export interface Validity {
   readonly notBefore: number;
   readonly notAfter: number;
+}
+
+export interface Signed {
+  readonly content: Uint8Array;
+  /** An AlgorithmIdentifier. */
+  readonly algorithm: Element;
+  readonly signature: Uint8Array;
 }
 
 export interface Certificate extends Validity, Readonly<Extensions> {
@@ -72,7 +80,9 @@ function parse(raw: Uint8Array): Certificate {
   const takeSequence = (): Element => expectTag(fields.shift(), Tag.sequence);
   const version = takeVersion(fields);
   const serial = integerOf(fields.shift());
-  if (serial < 0n) throw new Error("negative serial number");
+  // Some proxies that inspect TLS issue such certificates.
+  if (serial < 0n && !hasGodebug("x509negativeserial"))
+    throw new Error("negative serial number; set GODEBUG=x509negativeserial=1 to accept it");
   const algorithm = takeSequence();
   if (latin1(algorithm.fullBytes) !== latin1(expectTag(outerAlgorithm, Tag.sequence).fullBytes))
     throw new Error("inner and outer signature algorithm identifiers don't match");
