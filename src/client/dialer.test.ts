@@ -1,4 +1,5 @@
 // @integration
+
 import { expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -15,6 +16,7 @@ import { HttpTransport, type HttpTransportOptions, type RestConfig } from "./htt
 import { forward, run } from "./pod-upgrades.ts";
 import { configMaps, pods } from "./resources.ts";
 import { MAX_SILENCE, RESUME_TIMEOUT } from "./rest-watch.ts";
+import { servicesOf } from "./services.ts";
 
 const pki = testPki();
 const keyPair = pki.issue("server");
@@ -63,6 +65,18 @@ test.each([
   using transport = transportFor(config);
   await expectAllCallsWork(transport);
   expect(new Set(proxy.targets)).toEqual(new Set([target]));
+});
+
+test.each(["http", "socks5"] as const)("gRPC calls go through a %s proxy", async (scheme) => {
+  await using server = await startApiServer();
+  using proxy = await startProxy(scheme, urlPort(server.server));
+  const list = async (host: string): Promise<number> => {
+    const config = { server: `https://${host}`, ca: server.ca, ...server.admin };
+    using services = servicesOf({ ...config, proxyUrl: proxy.url });
+    return (await services.objects.list({ apiVersion: "v1", kind: "Namespace" })).items.length;
+  };
+  expect(await list("127.0.0.1:1")).toBeGreaterThan(0);
+  await expect(list("other.test")).rejects.toThrow(/x509: .*other\.test/);
 });
 
 test("the server's certificate is verified inside a tunnel", async () => {

@@ -30,6 +30,9 @@ beforeAll(async () => {
     fetch(request) {
       const { pathname, search } = new URL(request.url);
       received.push(pathname + search);
+      if (pathname === "/moved") return Response.redirect("https://hook.tools.svc/relative", 307);
+      if (pathname === "/relative")
+        return new Response("", { status: 308, headers: { location: "/new" } });
       return pathname === "/no"
         ? new Response("not today\n", { status: 500 })
         : Response.json({ fine: true });
@@ -131,4 +134,11 @@ test("a dual-stack Service is reached over its primary IP family", async () => {
     const { origin } = await resolveServiceEndpoint({ mustFind: () => ({ watchCache }) }, service);
     expect(origin).toBe("https://[::1]:1");
   }
+});
+
+test("redirects within a Service go to its endpoint, once each", async () => {
+  received.length = 0;
+  const address = { service: { ...service, path: "/moved" }, caBundle };
+  expect(await callWebhook(collections(), address, {}, 30)).toBe('{"fine":true}');
+  expect(received).toEqual(["/moved?timeout=30s", "/relative", "/new"]);
 });

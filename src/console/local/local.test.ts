@@ -1,8 +1,11 @@
 // The server of `kubun console`, in front of a real API server.
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startKubelet } from "../../apiserver/grpc/testing/kubelet.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { startProxy } from "../../testing/routes.ts";
 import { until } from "../../testing/until.ts";
 import { BEARER_PROTOCOL, FORWARDS_PATH, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
 import { browserCommand } from "./browser.ts";
@@ -88,6 +91,18 @@ test("requests have the kubeconfig's identity, which the browser cannot change",
     status: { userInfo: { username: "kubernetes-admin" } },
   });
   expect(response.headers.get("content-security-policy")).toBe("sandbox");
+});
+
+test("requests go through the kubeconfig's proxy-url, and verify the server", async () => {
+  using proxy = await startProxy("http", urlPort(s.server));
+  const statusAt = async (server: string): Promise<number> => {
+    const config = { server, ca: s.ca, ...s.admin, proxyUrl: proxy.url };
+    await using proxied = await startLocalConsole(config, { clock });
+    return (await send("/api", await signIn(proxied), {}, proxied)).status;
+  };
+  expect(await statusAt("https://127.0.0.1:1")).toBe(200);
+  expect(await statusAt("https://other.test")).toBe(502);
+  expect(proxy.targets).toEqual(["127.0.0.1:1", "other.test:443"]);
 });
 
 test("requests without a session, from another page or for another host name are rejected", async () => {

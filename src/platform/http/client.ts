@@ -19,19 +19,20 @@ export interface HttpClientOptions extends RouteOptions {
   readonly encodings?: readonly Encoding[];
 }
 
-/** Beyond these numbers, the connections that were used the longest ago are closed. */
-const MAX_ORIGINS = 256;
-const MAX_ROUTES_PER_ORIGIN = 64;
+/** Beyond this number, the route that was used the longest ago is closed. */
+const MAX_ROUTES = 512;
+const USER_AGENT = `kubun/${VERSION}`;
 
 function fieldsOf(headers: HeadersInit = []): Field[] {
-  const pairs = Symbol.iterator in headers ? [...headers] : Object.entries(headers);
-  return pairs.map(([name, value]) => [name!.toLowerCase(), value!]);
+  if (Symbol.iterator in headers)
+    return Array.from(headers, ([name, value]) => [name!.toLowerCase(), value!]);
+  return Object.keys(headers).map((name) => [name.toLowerCase(), headers[name]!]);
 }
 
 export class HttpClient implements Disposable {
   readonly #options: HttpClientOptions;
-  /** By origin. Both levels have the most recently used last. */
-  readonly #routes = new Map<string, Route[]>();
+  /** The most recently used is last. */
+  readonly #routes: Route[] = [];
   #generation = 0;
 
   constructor(options: HttpClientOptions = {}) {
@@ -52,8 +53,7 @@ export class HttpClient implements Disposable {
     const { follows, encodings = ["gzip"] } = this.#options;
     const fields = fieldsOf(options.headers);
     const first: Hop = { method, url: new URL(url), fields, body, signal, target, duration };
-    if (fieldOf(fields, "user-agent") === undefined)
-      fields.push(["user-agent", `kubun/${VERSION}`]);
+    if (fieldOf(fields, "user-agent") === undefined) fields.push(["user-agent", USER_AGENT]);
     const isWhole = method !== "HEAD" && !fieldOf(fields, "range");
     if (isWhole && encodings.length > 0 && !fieldOf(fields, "accept-encoding"))
       fields.push(["accept-encoding", encodings.join(", ")]);
@@ -92,8 +92,7 @@ export class HttpClient implements Disposable {
   /** Closes each connection once it is idle. Later requests open new ones. */
   close(): void {
     this.#generation++;
-    for (const route of [...this.#routes.values()].flat()) route.close();
-    this.#routes.clear();
+    for (const route of this.#routes.splice(0)) route.close();
   }
 
   [Symbol.dispose](): void {
@@ -103,16 +102,18 @@ export class HttpClient implements Disposable {
   async #send(hop: Hop, options: FetchOptions): Promise<Response> {
     const { tls = options.tls, authorization, origin } = options.forUrl?.(hop.url) ?? {};
     let { url, fields } = hop;
-    const login = authorization ?? fieldOf(fields, "authorization") ?? basicAuthorization(url);
-    if (login !== fieldOf(fields, "authorization"))
+    const inUrl = basicAuthorization(url);
+    const given = fieldOf(fields, "authorization");
+    const login = authorization ?? given ?? inUrl;
+    if (login !== given)
       fields = [...fields.filter(([name]) => name !== "authorization"), ["authorization", login!]];
     if (origin) fields = [...fields, ["host", url.host]];
-    if (origin || url.username || url.password)
-      url = new URL((origin ?? url.origin) + url.pathname + url.search);
+    if (origin || inUrl) url = new URL((origin ?? url.origin) + url.pathname + url.search);
+    const sent = url === hop.url && fields === hop.fields ? hop : { ...hop, url, fields };
     const route = this.#routeTo(url, tls, options.unix);
     for (;;) {
       try {
-        return await route.send({ ...hop, url, fields });
+        return await route.send(sent);
       } catch (error) {
         // The server may have closed an idle connection just now. A write may have arrived, though.
         if (!(error instanceof StaleConnection && isRead(hop))) throw error;
@@ -122,18 +123,12 @@ export class HttpClient implements Disposable {
 
   #routeTo(url: URL, tls: TlsOptions | undefined, unix: string | undefined): Route {
     const destination = { url, tls, unix, proxy: unix ? undefined : this.#options.proxy?.(url) };
-    const routes = this.#routes.get(url.origin) ?? [];
-    const index = routes.findIndex((route) => route.leadsTo(destination));
-    const route = index < 0 ? new Route(destination, this.#options) : routes.splice(index, 1)[0]!;
-    routes.push(route);
-    if (routes.length > MAX_ROUTES_PER_ORIGIN) routes.shift()!.close();
-    this.#routes.delete(url.origin);
-    this.#routes.set(url.origin, routes);
-    if (this.#routes.size > MAX_ORIGINS) {
-      const [origin, oldest] = this.#routes.entries().next().value!;
-      this.#routes.delete(origin);
-      for (const each of oldest) each.close();
-    }
-    return route;
+    const { origin } = url;
+    const routes = this.#routes;
+    const index = routes.findLastIndex((route) => route.leadsTo(origin, destination));
+    if (index < 0) routes.push(new Route(destination, this.#options));
+    else if (index < routes.length - 1) routes.push(...routes.splice(index, 1));
+    if (routes.length > MAX_ROUTES) routes.shift()!.close();
+    return routes.at(-1)!;
   }
 }

@@ -1,5 +1,4 @@
-// Decodes a response's Content-Encoding. Deno's DecompressionStream knows no zstd, and refuses gzip
-// with several members, so node:zlib does it.
+// Decodes a response's Content-Encoding.
 
 const decoders = {
   gzip: "createGunzip",
@@ -9,20 +8,14 @@ const decoders = {
 
 export type Encoding = keyof typeof decoders;
 
-/** Each chunk of output costs a trip to the thread pool. */
-const CHUNK_SIZE = 256 * 1024;
-
-/** Returns a response with any other encoding as it is. */
-export function decoded(response: Response, encodings: readonly Encoding[]): Response {
-  const name = response.headers.get("content-encoding")?.toLowerCase();
-  const encoding = encodings.find((each) => each === name);
-  if (!encoding || !response.body || response.headers.get("content-length") === "0")
-    return response;
-  const decoder = process.getBuiltinModule("node:zlib")[decoders[encoding]]({
-    chunkSize: CHUNK_SIZE,
-  });
+/**
+ * Deno's DecompressionStream knows no zstd, and refuses gzip with several members. That of Node.js
+ * 20 throws an uncaught error if data arrives after its reader has canceled.
+ */
+function throughZlib(encoded: ReadableStream, encoding: Encoding): ReadableStream<Uint8Array> {
+  const decoder = process.getBuiltinModule("node:zlib")[decoders[encoding]]({ chunkSize: 1 << 18 });
   const output = decoder[Symbol.asyncIterator]();
-  const input = response.body.getReader();
+  const input = encoded.getReader();
   const feed = async (): Promise<void> => {
     for (let next = await input.read(); !next.done; next = await input.read())
       await new Promise((written) => decoder.write(next.value, written));
@@ -31,7 +24,7 @@ export function decoded(response: Response, encodings: readonly Encoding[]): Res
   feed().catch((error: Error) => decoder.destroy(error));
   // The reader of `output` gets the error.
   decoder.on("error", () => {}).on("close", () => input.cancel().catch(() => undefined));
-  const body = new ReadableStream<Uint8Array>({
+  return new ReadableStream<Uint8Array>({
     async pull(controller) {
       const { done, value } = await output.next();
       if (done) controller.close();
@@ -39,7 +32,15 @@ export function decoded(response: Response, encodings: readonly Encoding[]): Res
     },
     cancel: () => void decoder.destroy(),
   });
-  const result = new Response(body, response);
+}
+
+/** Returns a response with any other encoding as it is. */
+export function decoded(response: Response, encodings: readonly Encoding[]): Response {
+  const name = response.headers.get("content-encoding")?.toLowerCase();
+  const encoding = name && encodings.find((each) => each === name);
+  if (!encoding || !response.body || response.headers.get("content-length") === "0")
+    return response;
+  const result = new Response(throughZlib(response.body, encoding), response);
   result.headers.delete("content-encoding");
   result.headers.delete("content-length");
   return result;

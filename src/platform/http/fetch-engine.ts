@@ -1,9 +1,11 @@
 // Sends one request with Bun's `fetch`. BoringSSL's verdict on a server always comes first, and our
 // check sees only the leaf. So a request is sent only if both accept the server.
+
 import type { TLSSocket } from "node:tls";
 import { encodePem } from "../crypto/x509/pem.ts";
-import { FetchSession } from "../runtime/adapter/bun/fetch.ts";
+import { FetchSession, type SessionRequest } from "../runtime/adapter/bun/fetch.ts";
 import { needsLookup, withResolvedAddress } from "../runtime/lookup.ts";
+import type { ClientTlsOptions } from "../runtime/model/sockets.ts";
 import { unlessAborted } from "../time/wait.ts";
 import { serverNameOf } from "../tls/connect.ts";
 import { usableCAs, verifyServer, withKnownIntermediates } from "../tls/verify.ts";
@@ -28,6 +30,13 @@ export const isRefusal = (error: unknown): boolean => REFUSAL.test(codeOf(error)
 /** The requests of the whole process, to which Bun's limit applies. */
 const inFlight = { long: 0, other: 0 };
 const budgetOf = ({ duration }: Hop) => (duration === "long" ? "long" : "other");
+
+/**
+ * Bun does that on another thread, in much less CPU time than decode.ts. It misses a truncated gzip
+ * stream, though, so it gets only the API's short responses, whose parsers notice.
+ */
+const decodesGzip = ({ fields, duration }: Hop): boolean =>
+  duration === "short" && fieldOf(fields, "accept-encoding") === "gzip";
 
 /** Calls `onEnd` when the body is fully read, fails, or is canceled or aborted. */
 function withEndCallback(response: Response, hop: Hop, onEnd: () => void): Response {
@@ -59,11 +68,13 @@ function keyPairError({ cert, key }: TlsOptions = {}): Error | undefined {
 export class FetchEngine {
   readonly #destination: Destination;
   /** The options for BoringSSL. Undefined for plain HTTP. */
-  readonly #tls: TlsOptions | undefined;
+  readonly #tls: ClientTlsOptions | undefined;
   readonly #session: FetchSession;
   #triesHttp2: boolean;
-  /** The server's verified certificates in PEM, and when their chains expire. */
-  #pins: readonly { readonly pem: string; readonly notAfter: number }[] = [];
+  /** By each verified certificate of the server in PEM, when its chain expires. */
+  readonly #pins = new Map<string, number>();
+  /** `#tls` with the pins in place of the CAs, and when the first of them expires. */
+  #pinned: { tls: ClientTlsOptions; notAfter: number } | undefined;
   #probing: Promise<void> | undefined;
   #active = 0;
   #isClosed = false;
@@ -75,7 +86,14 @@ export class FetchEngine {
     if (url.protocol === "https:") {
       const ca = rejectUnauthorized ? usableCAs(tls.ca) : undefined;
       const serverName = serverNameOf(tls, hostOf(url));
-      this.#tls = { ca, cert: tls.cert, key: tls.key, serverName, rejectUnauthorized };
+      this.#tls = {
+        ca,
+        cert: tls.cert,
+        key: tls.key,
+        serverName,
+        rejectUnauthorized,
+        allowPartialTrustChain: true,
+      };
     }
     const check = (leaf: Uint8Array): void => void this.#verify(leaf);
     this.#session = new FetchSession(this.#tls, check, keepAlive ? IDLE_TIMEOUT : 0, unix);
@@ -101,6 +119,8 @@ export class FetchEngine {
       release();
       throw await this.#explain(error, hop);
     }
+    if (decodesGzip(hop) && response.headers.has("content-encoding"))
+      for (const name of ["content-encoding", "content-length"]) response.headers.delete(name);
     if (hop.duration !== "short" && response.body) return withEndCallback(response, hop, release);
     release();
     return response;
@@ -119,26 +139,29 @@ export class FetchEngine {
   /** Bun's own lookup would block a thread that also does file I/O. */
   #sendByAddress(hop: Hop): Promise<Response> {
     const { url } = hop;
-    if (this.#destination.unix || !needsLookup(url.hostname)) return this.#sendTo(url, hop);
+    if (this.#destination.unix || !needsLookup(url.hostname)) return this.#sendTo(url.href, hop);
     const fields = [...hop.fields];
     if (!fieldOf(fields, "host")) fields.push(["host", url.host]);
     const sent = withResolvedAddress(url.hostname, urlPort(url), (address) => {
       const byAddress = new URL(url);
       byAddress.hostname = address.includes(":") ? `[${address}]` : address;
-      return this.#sendTo(byAddress, { ...hop, fields });
+      return this.#sendTo(byAddress.href, { ...hop, fields });
     });
     return unlessAborted(sent, hop.signal);
   }
 
-  async #sendTo(url: URL, { method, fields, body, signal }: Hop): Promise<Response> {
-    const init = { method, headers: fields, body, signal };
-    if (!this.#triesHttp2) return await this.#session.fetch(url, init);
+  #sendTo(url: string, hop: Hop): Promise<Response> {
+    const { method, fields, body, signal } = hop;
+    const init = { method, headers: fields, body, signal, decompress: decodesGzip(hop) };
+    return this.#triesHttp2 ? this.#negotiate(url, init) : this.#session.fetch(url, init);
+  }
+
+  async #negotiate(url: string, init: SessionRequest): Promise<Response> {
     try {
       const response = await this.#sendInHttp2(url, init);
       return response ?? (await this.#session.fetch(url, init));
     } catch (error) {
-      // Bun offers only HTTP/2, and a server without it may fail the handshake over that.
-      if (!["HTTP2Unsupported", "EPROTO"].includes(codeOf(error))) throw error;
+      if (!(await this.#lacksHttp2(error, init))) throw error;
       const response = await this.#session.fetch(url, init);
       this.#triesHttp2 = false;
       return response;
@@ -146,24 +169,33 @@ export class FetchEngine {
   }
 
   /**
+   * Bun offers only HTTP/2, and a server without it may fail the handshake over that. A connection
+   * that breaks after the request has the same code, so a second handshake tells the two apart.
+   */
+  async #lacksHttp2(error: unknown, { signal }: SessionRequest): Promise<boolean> {
+    if (codeOf(error) !== "EPROTO") return codeOf(error) === "HTTP2Unsupported";
+    const server = await this.#handshake(probeSignal(signal)).catch(() => undefined);
+    return server?.hasHttp2 === false;
+  }
+
+  /**
    * Bun has no check of ours for HTTP/2. So BoringSSL gets the server's verified certificates in
    * place of the CAs, and can accept no others. Returns undefined if that fails.
    */
-  async #sendInHttp2(url: URL, init: RequestInit): Promise<Response | undefined> {
+  async #sendInHttp2(url: string, init: SessionRequest): Promise<Response | undefined> {
     const tls = this.#tls!;
-    if (!tls.rejectUnauthorized) return await this.#session.fetchInHttp2(url, init, tls);
+    if (!tls.rejectUnauthorized) return await this.#session.fetch(url, init, tls);
     for (const isRetry of [false, true]) {
-      this.#pins = this.#pins.filter(({ notAfter }) => Date.now() <= notAfter);
-      if (isRetry || this.#pins.length === 0) {
+      if (this.#pinned && Date.now() > this.#pinned.notAfter) this.#updatePinned();
+      if (isRetry || !this.#pinned) {
         this.#probing ??= this.#probe(url, init.signal).finally(() => {
           this.#probing = undefined;
         });
         await unlessAborted(this.#probing, init.signal);
       }
-      if (this.#pins.length === 0) break;
-      const ca = this.#pins.map(({ pem }) => pem).join("");
+      if (!this.#pinned) break;
       try {
-        return await this.#session.fetchInHttp2(url, init, { ...tls, ca });
+        return await this.#session.fetch(url, init, this.#pinned.tls);
       } catch (error) {
         if (!isRefusal(error)) throw error;
       }
@@ -171,34 +203,44 @@ export class FetchEngine {
     return undefined;
   }
 
+  #updatePinned(): void {
+    const pins = this.#pins;
+    for (const [pem, notAfter] of pins)
+      if (pins.size > MAX_PINS || Date.now() > notAfter) pins.delete(pem);
+    const tls = { ...this.#tls, ca: [...pins.keys()].join("") };
+    this.#pinned = pins.size > 0 ? { tls, notAfter: Math.min(...pins.values()) } : undefined;
+  }
+
   /**
    * Verifies the server's certificate on a connection that carries no request, and pins it. Never
    * rejects: the request that follows reports the cause.
    */
-  async #probe(url: URL, aborted: Hop["signal"]): Promise<void> {
+  async #probe(url: string, aborted: Hop["signal"]): Promise<void> {
     const pin = (leaf: Uint8Array): never => {
       const { notAfter } = this.#verify(leaf);
-      const pem = encodePem("CERTIFICATE", Buffer.from(leaf));
-      if (!this.#pins.some((known) => known.pem === pem))
-        this.#pins = [...this.#pins, { pem, notAfter }].slice(-MAX_PINS);
+      this.#pins.set(encodePem("CERTIFICATE", Buffer.from(leaf)), notAfter);
+      this.#updatePinned();
       throw new Error("the probe needs no request");
     };
     const signal = probeSignal(aborted);
     await new FetchSession(this.#tls, pin, 0)
-      .fetch(url.origin, { signal })
+      .fetch(new URL(url).origin, { signal })
       .catch(async (error: unknown) => {
         // A server that has only HTTP/2 ends a handshake that offers HTTP/1.1.
-        if (codeOf(error) === "EPROTO") pin(await this.#handshake(signal));
+        if (codeOf(error) === "EPROTO") pin((await this.#handshake(signal)).leaf);
       })
       .catch(() => undefined);
   }
 
-  /** Verifies the server on a socket, sends nothing, and returns its certificate. */
-  async #handshake(signal: AbortSignal): Promise<Uint8Array> {
+  /** Verifies the server on a socket, and sends nothing. */
+  async #handshake(signal: AbortSignal): Promise<{ leaf: Uint8Array; hasHttp2: boolean }> {
     const socket = (await dial(this.#destination, signal, ["h2", "http/1.1"])) as TLSSocket;
-    const { raw } = socket.getPeerCertificate();
+    const server = {
+      leaf: socket.getPeerCertificate().raw,
+      hasHttp2: socket.alpnProtocol === "h2",
+    };
     socket.destroy();
-    return raw;
+    return server;
   }
 
   /** `fetch` does not say why a handshake failed. Repeats it, to see if a certificate is the cause. */

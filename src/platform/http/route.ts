@@ -24,6 +24,7 @@ export interface RouteOptions {
 const AVOID_TIME = 600_000;
 
 export class Route {
+  readonly #origin: string;
   readonly #destination: Destination;
   readonly #options: RouteOptions;
   readonly #sockets: SocketEngine;
@@ -35,6 +36,7 @@ export class Route {
 
   constructor(destination: Destination, options: RouteOptions) {
     const { url, proxy } = destination;
+    this.#origin = url.origin;
     this.#destination = destination;
     this.#options = options;
     this.#sockets = new SocketEngine(destination, options.keepAlive ?? true);
@@ -43,9 +45,10 @@ export class Route {
   }
 
   /** Requests share connections only if they have the same trust, identity and way to the server. */
-  leadsTo({ tls, unix, proxy }: Destination): boolean {
+  leadsTo(origin: string, { tls, unix, proxy }: Destination): boolean {
     const own = this.#destination;
     return (
+      origin === this.#origin &&
       tls?.serverName === own.tls?.serverName &&
       tls?.rejectUnauthorized === own.tls?.rejectUnauthorized &&
       tls?.cert === own.tls?.cert &&

@@ -4,7 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { createSecureServer } from "node:http2";
-import { type AddressInfo, connect, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import { promisify } from "node:util";
 import { until } from "../../testing/until.ts";
 import { connectTls } from "../sockets.ts";
@@ -111,6 +111,14 @@ describe.each(Object.entries(ways))("%s", (_, call) => {
     expect(server.seen.requests).toBe(2);
   });
 
+  test("sends a request to a server with a negative serial number if GODEBUG allows it", async () => {
+    const chain = serverChain("a negative serial number");
+    using server = await serve(chain);
+    process.env.GODEBUG = "x509negativeserial=1";
+    await call(server, chain).finally(() => delete process.env.GODEBUG);
+    expect(server.seen.requests).toBe(1);
+  });
+
   test.each([
     "another CA",
     "another name",
@@ -189,3 +197,31 @@ test.each(["fetch", "fetch with HTTP/2", "a proxy"])(
     await until("the connections to close", async () => (await server.connections()) === 0);
   },
 );
+
+test("a POST is not sent again in HTTP/1.1 if its connection in HTTP/2 is corrupted", async () => {
+  const { ca, cert, key, host: serverName } = serverChain("a plain leaf");
+  const clients: Socket[] = [];
+  let requests = 0;
+  const server = createSecureServer({ cert, key, allowHTTP1: true }, (_, response) => {
+    if (++requests > 1) response.end();
+    // A TLS record that cannot be decrypted.
+    else clients.at(-1)!.write(Uint8Array.of(23, 3, 3, 0, 32, ...new Uint8Array(32)));
+  });
+  const relay = createTcpServer((client) => {
+    clients.push(client.on("error", () => {}));
+    const target = connect((server.address() as AddressInfo).port, host).on("error", () => {});
+    client
+      .on("close", () => target.destroy())
+      .pipe(target)
+      .pipe(client);
+  });
+  using resources = new DisposableStack();
+  for (const each of [server, relay]) {
+    await once(each.listen(0, host), "listening");
+    resources.defer(() => each.close());
+  }
+  const url = `https://${host}:${(relay.address() as AddressInfo).port}/`;
+  using client = new HttpClient({ http2: true });
+  await expect(client.fetch(url, { method: "POST", tls: { ca, serverName } })).rejects.toThrow();
+  expect(requests).toBe(1);
+});

@@ -1,6 +1,7 @@
 // Pulls from registries that behave in the ways in which real ones differ.
 //
 // @integration
+
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { hash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -9,6 +10,8 @@ import { join } from "node:path";
 import type { Manifest } from "../../api/rules/image-manifest.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { type Clock, SimulatedClock } from "../../platform/time/clock.ts";
+import { urlPort } from "../../platform/url-port.ts";
+import { startBalancer } from "../../testing/routes.ts";
 import { until } from "../../testing/until.ts";
 import { type Intercept, MockRegistry, type ReceivedRequest } from "../testing/registry.ts";
 import { ImageNotFound } from "./errors.ts";
@@ -461,6 +464,14 @@ describe("a failed request", () => {
     registry.intercept = () => status(307, { location: `file://${dir}/images.json` });
     await expect(pull()).rejects.toThrow('unsupported protocol scheme "file"');
   });
+});
+
+test("a pull does not use the connections of an earlier one, which may have gone silent", async () => {
+  using balancer = await startBalancer(urlPort(registry.origin));
+  const name = `127.0.0.1:${balancer.port}/team/app:v1`;
+  const content = await pull({ name });
+  balancer.silence();
+  expect(await pull({ name })).toBe(content);
 });
 
 describe("TLS", () => {

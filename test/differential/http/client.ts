@@ -30,8 +30,16 @@ async function perform(job: Job): Promise<string[]> {
   const results: string[] = [];
   for (const { url, headers, ...request } of requests) {
     const signal = AbortSignal.timeout(TIMEOUT);
+    // Only the API client asks for HTTP/2.
+    const duration = http2 ? "short" : undefined;
     const result = client
-      .fetch(url, { ...request, headers: { ...headers, "user-agent": id }, tls: { ca }, signal })
+      .fetch(url, {
+        ...request,
+        headers: { ...headers, "user-agent": id },
+        tls: { ca },
+        signal,
+        duration,
+      })
       .then(async (response) => `${response.status} ${await response.text()}`);
     results.push(await result.catch(() => "error"));
   }

@@ -1,10 +1,14 @@
-// Bun's `fetch` with a connection pool of its own, and with everything that it would decide turned
-// off: proxies, redirects, decoding, and the end of any request after five idle minutes.
+// Bun's `fetch` with a connection pool of its own, and with what it would decide turned off:
+// proxies, redirects, and the end of any request after five idle minutes.
 import type { ClientTlsOptions } from "../../model/sockets.ts";
 
 type Tls = Omit<ClientTlsOptions, "protocols">;
 
-const undecided = { proxy: false, redirect: "manual", decompress: false, timeout: false } as const;
+export interface SessionRequest
+  extends Pick<RequestInit, "method" | "headers" | "body" | "signal"> {
+  /** Whether Bun decodes the Content-Encoding. It leaves the header. */
+  decompress?: boolean;
+}
 
 export class FetchSession {
   readonly #session: Bun.FetchSession;
@@ -28,22 +32,28 @@ export class FetchSession {
         return error as Error;
       }
     };
-    const checks = { allowPartialTrustChain: true, checkServerIdentity };
     this.#session = new Bun.FetchSession({
-      tls: tls?.rejectUnauthorized === false ? tls : tls && { ...tls, ...checks },
+      tls: tls?.rejectUnauthorized === false ? tls : tls && { ...tls, checkServerIdentity },
       keepAlive: idleTimeout > 0 && { idleTimeout: idleTimeout / 1000 },
       unix,
     });
   }
 
-  fetch(url: string | URL, init: RequestInit): Promise<Response> {
-    return this.#session.fetch(url, { ...init, ...undecided });
-  }
-
-  /** Only BoringSSL judges the server, by `tls`. */
-  fetchInHttp2(url: URL, init: RequestInit, tls: Tls): Promise<Response> {
-    const http2 = { protocol: "http2", tls: { ...tls, allowPartialTrustChain: true } } as const;
-    return this.#session.fetch(url, { ...init, ...undecided, ...http2 });
+  /** @param http2 asks for HTTP/2. Then only BoringSSL judges the server, by these options. */
+  fetch(url: string, request: SessionRequest, http2?: Tls): Promise<Response> {
+    const { method, headers, body, signal, decompress = false } = request;
+    return this.#session.fetch(url, {
+      method,
+      headers,
+      body,
+      signal,
+      tls: http2,
+      protocol: http2 && "http2",
+      proxy: false,
+      redirect: "manual",
+      decompress,
+      timeout: false,
+    } as BunFetchRequestInit);
   }
 
   /** Closes the idle connections. */
