@@ -1,9 +1,21 @@
 // Decodes the ASN.1 values of a certificate. Each function throws if its value is not valid DER.
 import { type Element, parseElements, Tag } from "./der.ts";
 
-/** One character for each byte, so the result can be compared and used as a key. */
-export const latin1 = ({ buffer, byteOffset, length }: Uint8Array): string =>
-  Buffer.from(buffer, byteOffset, length).toString("latin1");
+/** A call takes only so many arguments. */
+const MAX_ARGUMENTS = 8192;
+
+/**
+ * One character for each byte, so the result can be compared and used as a key. The Web has no
+ * Buffer, and its "latin1" is Windows-1252.
+ */
+export function latin1(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += MAX_ARGUMENTS)
+    text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + MAX_ARGUMENTS));
+  return text;
+}
+
+const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 export function expectTag(element: Element | undefined, tag: number): Element {
   if (element?.tag !== tag) throw new Error("unexpected ASN.1 type");
@@ -29,7 +41,9 @@ export function integerOf(element: Element | undefined, tag: number = Tag.intege
   const isPadded =
     second !== undefined && ((first === 0 && second < 0x80) || (first === 0xff && second >= 0x80));
   if (first === undefined || isPadded) throw new Error("invalid INTEGER");
-  return BigInt.asIntN(content.length * 8, BigInt(`0x${Buffer.from(content).toString("hex")}`));
+  let hex = "0x";
+  for (const byte of content) hex += hexOfByte[byte];
+  return BigInt.asIntN(content.length * 8, BigInt(hex));
 }
 
 /** The bytes of a BIT STRING, and the number of unused bits in the last one. */
@@ -67,8 +81,10 @@ export function stringOf({ tag, content }: Element): string {
     case Tag.t61:
       return latin1(content);
     case Tag.bmp: {
-      const text = Buffer.from(content).swap16().toString("utf16le");
-      if (/[\ud800-\udfff\ufdd0-\ufdef\ufffe\uffff]/.test(text))
+      const text = latin1(content).replace(/../gs, (pair) =>
+        String.fromCharCode((pair.charCodeAt(0) << 8) | pair.charCodeAt(1)),
+      );
+      if (content.length % 2 === 1 || /[\ud800-\udfff\ufdd0-\ufdef\ufffe\uffff]/.test(text))
         throw new Error("invalid BMPString");
       return text;
     }
