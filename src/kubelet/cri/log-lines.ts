@@ -9,9 +9,30 @@ const LONG_LINE = 16_384;
 export const MAX_LINE = 1 << 20;
 const NEWLINE = Buffer.from("\n");
 
+/** Copies the partial records of a line, because each is a view that would keep its whole block. */
+class UnfinishedLine {
+  length = 0;
+  #bytes = Buffer.alloc(0);
+  #last!: Omit<LogLine, "content">;
+
+  append({ content, ...last }: LogLine): void {
+    const length = this.length + content.length;
+    if (length > this.#bytes.length) {
+      const capacity = Math.max(length, Math.min(2 * length, MAX_LINE));
+      this.#bytes = Buffer.concat([this.#bytes], capacity);
+    }
+    content.copy(this.#bytes, this.length);
+    this.length = length;
+    this.#last = last;
+  }
+
+  toLine(): LogLine {
+    return { ...this.#last, content: this.#bytes.subarray(0, this.length) };
+  }
+}
+
 export class LineJoiner {
-  /** The unfinished line of each stream. */
-  readonly #pending = new Map<LogLine["stream"], { records: LogLine[]; bytes: number }>();
+  readonly #pending = new Map<LogLine["stream"], UnfinishedLine>();
 
   /** Returns the lines that the records complete. Each has the time of its last record. */
   push(records: Iterable<LogLine>): LogLine[] {
@@ -22,11 +43,10 @@ export class LineJoiner {
         lines.push(record);
         continue;
       }
-      const line = this.#pending.get(stream) ?? { records: [], bytes: 0 };
+      const line = this.#pending.get(stream) ?? new UnfinishedLine();
       this.#pending.set(stream, line);
-      line.records.push(record);
-      line.bytes += record.content.length;
-      if (!partial || line.bytes >= MAX_LINE) lines.push(this.#take(stream));
+      line.append(record);
+      if (!partial || line.length >= MAX_LINE) lines.push(this.#take(stream));
     }
     return lines;
   }
@@ -34,14 +54,14 @@ export class LineJoiner {
   /** Returns the unfinished lines to show at the end of the log: all once the container has exited. */
   flush(hasExited: boolean): LogLine[] {
     return [...this.#pending]
-      .filter(([, { bytes }]) => hasExited || bytes >= LONG_LINE)
+      .filter(([, { length }]) => hasExited || length >= LONG_LINE)
       .map(([stream]) => this.#take(stream));
   }
 
   #take(stream: LogLine["stream"]): LogLine {
-    const { records } = this.#pending.get(stream)!;
+    const line = this.#pending.get(stream)!.toLine();
     this.#pending.delete(stream);
-    return { ...records.at(-1)!, content: Buffer.concat(records.map(({ content }) => content)) };
+    return line;
   }
 }
 
