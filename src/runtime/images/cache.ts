@@ -6,6 +6,7 @@
 //   layers/<id>/offered       exists while other clusters may take the layer
 //   holders/                  the nodes that have leases (cache-holders.ts)
 //   claims/                   the layers that are being downloaded (claim.ts)
+//   manifests/                manifests and configs (manifest-cache.ts)
 import { hash } from "node:crypto";
 import { existsSync, rmSync, statfsSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,6 +16,7 @@ import { readText } from "../../platform/files.ts";
 import { AbandonedHolders } from "./cache-holders.ts";
 import { type LayerInfo, type LayerOrigin, readLayerInfo } from "./layer-dir.ts";
 import { type IsStale, LayerPool, prefixOf } from "./layer-pool.ts";
+import { ManifestCache } from "./manifest-cache.ts";
 import { opaqueAttribute } from "./merged-layers.ts";
 
 /** Milliseconds by which a file's time may be in the future. */
@@ -87,6 +89,10 @@ export class LayerCache extends LayerPool {
   constructor(dir: string, holder: string = CACHE, maxSize?: number) {
     super(dir, holder);
     this.#maxSize = maxSize;
+  }
+
+  get manifests(): ManifestCache {
+    return new ManifestCache(this.dir);
   }
 
   get maxSize(): number {
@@ -181,6 +187,7 @@ export class LayerCache extends LayerPool {
 
   /** Evicts every layer, and returns the garbage. Nodes keep those that they use. */
   clear(): string[] {
+    this.manifests.shrink(0);
     this.shrink(-1);
     return this.sweep();
   }

@@ -35,6 +35,7 @@ import { noMatchingPlatform, selectPlatformManifest } from "./platforms.ts";
 import { hostsOf } from "./registry-hosts.ts";
 import { type ResolvedReference, Session } from "./session.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
+import { updateCache } from "./update-cache.ts";
 
 export type { Credentials } from "./authorizer.ts";
 
@@ -139,9 +140,9 @@ export class Puller {
     isByUser: boolean,
   ): Promise<ImageRecord> {
     const name = formatReference(reference);
-    const top = resolved.bytes ?? (await this.#manifest(session, resolved.digest));
-    const { manifest, nested } = await this.#selectManifest(session, top);
-    const configBytes = await this.#config(session, manifest.config, reference.domain);
+    const top = resolved.bytes ?? (await this.#manifest(reference, session, resolved.digest));
+    const { manifest, nested } = await this.#selectManifest(reference, session, top);
+    const configBytes = await this.#config(reference, session, manifest.config);
     const config = parseConfig(configBytes, manifest.config.mediaType);
     const ids = config.rootfs.diff_ids;
     // A manifest may list other blobs among its layers, such as signatures.
@@ -155,6 +156,10 @@ export class Puller {
     using lease = this.#store.lease(ids);
     const isUsers = isByUser || this.#store.wasAddedByUser(digestOf(configBytes));
     const layerNames = await this.#layers(reference, session, ids, layers, lease, isUsers);
+    if (session.isAnonymous && !isUsers)
+      await updateCache(() =>
+        this.#store.manifestCache?.add(repository(reference), [top, ...nested, configBytes]),
+      );
     // A slow pull must not take the tag back from a newer build.
     const getsTag = reference.digest === undefined && this.#latest.get(name) === resolved.digest;
     return this.#store.add({
@@ -170,12 +175,17 @@ export class Puller {
     });
   }
 
-  async #manifest(session: Session, digest: string): Promise<Buffer> {
-    return this.#store.readBlob(digest) ?? (await session.manifest(digest));
+  async #manifest(reference: Reference, session: Session, digest: string): Promise<Buffer> {
+    return (
+      this.#store.readBlob(digest) ??
+      this.#store.manifestCache?.read(repository(reference), digest) ??
+      (await session.manifest(digest))
+    );
   }
 
   /** The manifest for this machine, and the manifests and indexes below `top` that lead to it. */
   async #selectManifest(
+    reference: Reference,
     session: Session,
     top: Buffer,
   ): Promise<{ manifest: Manifest; nested: Buffer[] }> {
@@ -185,12 +195,13 @@ export class Puller {
       if (!isIndex(value)) throw unsupportedManifest(value);
       const chosen = selectPlatformManifest(value);
       if (chosen === undefined) throw new ImageNotFound(`${noMatchingPlatform(value)}: not found`);
-      nested.push(embedded(chosen) ?? (await this.#manifest(session, chosen.digest)));
+      nested.push(embedded(chosen) ?? (await this.#manifest(reference, session, chosen.digest)));
     }
     throw new Error(`the image has more than ${MAX_INDEX_DEPTH} nested indexes`);
   }
 
-  async #config(session: Session, descriptor: Descriptor, domain: string): Promise<Buffer> {
+  async #config(reference: Reference, session: Session, descriptor: Descriptor): Promise<Buffer> {
+    const { domain } = reference;
     const { digest } = descriptor;
     // Reuse a stored config only if it came from the same registry. Otherwise, a manifest on any
     // registry could give access to a private image on this node by referring to its config digest.
@@ -202,6 +213,7 @@ export class Puller {
     const local = (isKnown ? this.#store.readBlob(digest) : undefined) ?? embedded(descriptor);
     return (
       local ??
+      this.#store.manifestCache?.read(repository(reference), digest) ??
       (await session.blob(descriptor, async (reply) =>
         verifyDigest(await readAll(reply, `config ${digest}`, MAX_CONFIG), digest),
       ))

@@ -141,6 +141,43 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     expect(cachedFiles()).toHaveLength(2);
   });
 
+  test("a new cluster pulls a cached image with one HEAD, and notices a moved tag", async () => {
+    const { name } = await push("app", ["a", "b"]);
+    async function requestsOf(clusterName: string, image = name, maxSize?: number) {
+      const from = registry.requests.length;
+      await new Puller(cluster(clusterName, maxSize)[0]).pull(image);
+      return registry.requests.slice(from).map(({ method }) => method);
+    }
+    await requestsOf("first");
+    expect(await requestsOf("second")).toEqual(["HEAD"]);
+    expect(await requestsOf("without-cache", name, 0)).toContain("GET");
+    expect(await requestsOf("other-repository", name.replace("/app", "/other"))).toContain("GET");
+
+    const manifests = join(dir, "cache/manifests");
+    for (const file of readdirSync(manifests)) writeFileSync(join(manifests, file), "{}");
+    expect(await requestsOf("after-damage")).toEqual(["HEAD", "GET", "GET"]);
+    expect(await requestsOf("after-repair")).toEqual(["HEAD"]);
+
+    const moved = ociParts([await layerWith("c")]);
+    for (const blob of [moved.config, ...moved.layers]) registry.put(blob);
+    registry.put(moved.manifest, "a-b");
+    const [store] = cluster("after-move");
+    await new Puller(store).pull(name);
+    expect(existsSync(fileOf(store, name, "c"))).toBe(true);
+
+    new LayerCache(join(dir, "cache")).clear();
+    expect(readdirSync(manifests)).toEqual([]);
+  });
+
+  test("a pull with credentials leaves no manifest in the cache", async () => {
+    const [store] = cluster("one");
+    await new Puller(store).pull((await push("public", ["a"])).name);
+    const before = readdirSync(join(dir, "cache/manifests"));
+    const credentials = { username: "user", password: "secret" };
+    await new Puller(store).pull((await push("private", ["b"])).name, credentials);
+    expect(readdirSync(join(dir, "cache/manifests"))).toEqual(before);
+  });
+
   test("concurrent pulls of different images, nodes and clusters download a layer once", async () => {
     const images = await Promise.all(["a", "b", "c"].map((name) => push(name, ["base", name])));
     const pullers = [...cluster("one"), ...cluster("two")].map((store) => new Puller(store));

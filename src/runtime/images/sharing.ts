@@ -148,12 +148,17 @@ export class Sharing implements Disposable {
     diffId: string,
     lower: readonly string[] | undefined,
   ): SharedLayer | undefined {
-    const pool = this.#isCacheOn ? this.openCache() : undefined;
+    const pool = this.cacheToReuse();
     const layerNamed = (name: string): PooledLayer | undefined => {
       const id = pool?.find(origin, name);
       return id === undefined ? undefined : { pool: pool!, id };
     };
     return findShared(layerNamed, diffId, lower);
+  }
+
+  /** Returns the cache, unless it is off. */
+  cacheToReuse(): LayerCache | undefined {
+    return this.#isCacheOn ? this.openCache() : undefined;
   }
 
   get #isCacheOn(): boolean {

@@ -31,6 +31,7 @@ import type { LayerOrigin } from "./layer-dir.ts";
 import { codeOf, removeGarbage } from "./layer-pool.ts";
 import { type LayerLease, LayerStore } from "./layer-store.ts";
 import { makeLayerRoot, summarizeTree } from "./layer-tree.ts";
+import type { ManifestCache } from "./manifest-cache.ts";
 import { digestHex, type ImageConfig, isSha256, parseStoredConfig } from "./oci.ts";
 import { mountablePath, Sharing, type SharingOptions } from "./sharing.ts";
 import { Transfers } from "./transfers.ts";
@@ -186,6 +187,11 @@ export class ImageStore {
     if (!isSha256(digest) || !existsSync(this.#blob(digest))) return undefined;
     const bytes = readFileSync(this.#blob(digest));
     return digestOf(bytes) === digest ? bytes : undefined;
+  }
+
+  /** The manifests and configs that the user's clusters share, if the layer cache is in use. */
+  get manifestCache(): ManifestCache | undefined {
+    return this.#sharing.cacheToReuse()?.manifests;
   }
 
   /** Writes those of the layers that were deferred. Call it before reading an image's files. */
