@@ -19,6 +19,8 @@ export interface ContainerdPaths {
 export interface ContainerdOptions extends ContainerdPaths {
   cniConfDir: string;
   cniBinDirs: readonly string[];
+  /** Where to look for hosts.toml files, if not in containerd's usual directories. */
+  registryConfigDirs?: readonly string[];
   /** Plugins that run in this process. */
   inProcessPlugins?: CniShimOptions | undefined;
   /**
@@ -108,9 +110,12 @@ ${CRI}.cni]
   conf_dir = ${quoted(o.cniConfDir)}
 ${CRI}.registry]
   # The default from 2.0 on.
-  config_path = ${quoted(defaultConfigDirs.join(":"))}
+  config_path = ${quoted((o.registryConfigDirs ?? defaultConfigDirs).join(":"))}
 ${CRI}.containerd]
   default_runtime_name = "runc"
   snapshotter = "overlayfs"
-${runtime("runc")}${runtime("bun")}`;
+${runtime("runc")}${runtime("bun")}[plugins."io.containerd.cri.v1.images"]
+  # From 2.1 on, pulls otherwise use the transfer service, which takes config_path for one directory.
+  use_local_image_pull = true
+`;
 }

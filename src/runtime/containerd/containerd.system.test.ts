@@ -13,6 +13,7 @@ import { containers, lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { machineState, TestHost } from "../testing/host.ts";
 import { logOf, runPod, startContainer, waitForExit } from "../testing/pods.ts";
+import { MockRegistry } from "../testing/registry.ts";
 import { Containerd } from "./mod.ts";
 import { cniShimDir } from "./programs.ts";
 
@@ -115,6 +116,40 @@ test.skipIf(lacks(...containers, "containerd"))(
     expect(
       (await machineState([...marks, ...links])).filter((line) => line !== `link kb-${host.id}`),
     ).toEqual(before);
+  },
+);
+
+test.skipIf(lacks(...containers, "containerd"))(
+  "containerd pulls through the mirrors that either directory of hosts.toml files names",
+  async () => {
+    await using host = new TestHost();
+    using registry = new MockRegistry();
+    const { digest, mediaType } = await registry.putImage("app", "1");
+    // containerd takes a manifest's type from this header.
+    const headers = { "content-type": mediaType!, "docker-content-digest": digest };
+    registry.intercept = ({ kind }) =>
+      kind === "manifests"
+        ? new Response(new Uint8Array(registry.content.get(digest)!), { headers })
+        : undefined;
+    const options = {
+      ...host.options,
+      root: join(host.dir, "root"),
+      state: join("/run/kubun", host.id, "containerd"),
+      socket: host.options.socketPath,
+      registryConfigDirs: ["first", "second"].map((name) => join("/run/kubun", host.id, name)),
+    };
+    await using cleanUp = new AsyncDisposableStack();
+    cleanUp.defer(() => Containerd.removeAll(options));
+    const containerd = cleanUp.adopt(new Containerd(options), (it) => it.stop());
+    await containerd.start();
+    host.connect();
+    for (const [i, dir] of options.registryConfigDirs.entries()) {
+      const domain = `127.0.0.${i + 2}:1`;
+      mkdirSync(join(dir, domain), { recursive: true });
+      writeFileSync(join(dir, domain, "hosts.toml"), `[host."${registry.origin}"]\n`);
+      await host.images.pullImage({ image: { image: `${domain}/app:1` } });
+      expect(registry.takeLog()).toContain("HEAD manifests");
+    }
   },
 );
 
