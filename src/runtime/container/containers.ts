@@ -278,7 +278,7 @@ export class Containers {
       if (record.init === undefined) throw new Error("the container was never created");
       // Take the time first, because the container may exit before the call returns.
       startedAt = now();
-      await this.#options.oci.start(record.id, record.init);
+      await this.#options.oci.start(record.id, record.init, this.spec(record));
     } catch (error) {
       const text = `failed to create containerd task: failed to create shim task: OCI runtime create failed: ${errorMessage(error)}: unknown`;
       this.#finish(entry, { code: START_ERROR, at: now(), reason: "StartError", message: text });

@@ -6,7 +6,7 @@ import { writeAtomic } from "../../platform/files.ts";
 import { cgroups } from "../../platform/linux/cgroup.ts";
 import { isProcessAlive, mustRun, type ProcessId, run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import type { OciResources } from "./types.ts";
+import type { OciResources, OciSpec } from "./types.ts";
 
 /** Milliseconds that a command of the runtime may take. */
 const TIMEOUT = 60_000;
@@ -78,13 +78,14 @@ export class OciRuntime {
   }
 
   /** Lets a created container's process run. */
-  async start(id: string, init: ProcessId): Promise<void> {
+  async start(id: string, init: ProcessId, { hooks }: Pick<OciSpec, "hooks"> = {}): Promise<void> {
     const fifo = join(this.root, id, "exec.fifo");
-    if (!this.#isRunc || !existsSync(fifo)) {
+    // Newer versions of runc run the poststart hooks in `start`, and older ones in `create`.
+    if (!this.#isRunc || hooks?.poststart?.length || !existsSync(fifo)) {
       await mustRun(this.command("start", id), { timeout: TIMEOUT });
       return;
     }
-    // Read exec.fifo directly instead of spawning `runc start`, which does nothing more.
+    // Read exec.fifo directly instead of spawning `runc start`, which otherwise does nothing more.
     // The container's init process blocks in open(2) until the FIFO has a reader, and writes one
     // byte before it continues.
     const fd = openSync(fifo, constants.O_RDONLY | constants.O_NONBLOCK);
