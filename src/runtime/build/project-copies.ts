@@ -1,5 +1,6 @@
 // The COPY instructions of a project that has no Dockerfile. Each makes a layer.
 import { posix } from "node:path";
+import { filesOfBunImage } from "../images/bun.ts";
 import { bytesOf } from "../images/bytes.ts";
 import { elfDependencies } from "../images/elf.ts";
 import type { BuildContext } from "./context.ts";
@@ -75,15 +76,35 @@ const LINKED = ["bin", "lib", "lib64", "sbin"];
 const MERGED = ["etc", "home", "root", "usr", "var"];
 const KEPT = ["app", "dev", "proc", "sys", "tmp", "node_modules"];
 
+/** The project's paths that would replace a file of the base image, or a directory that has one. */
+function replacingPaths(context: BuildContext): string[] {
+  const basePaths = filesOfBunImage().flatMap((path) => {
+    const [, top, name = ""] = path.split("/");
+    return top === "usr" && LINKED.includes(name) ? [path, path.slice("/usr".length)] : path;
+  });
+  const replacing = basePaths.flatMap((file) => {
+    const names = file.slice(1).split("/");
+    const paths = names.map((_, i) => names.slice(0, i + 1).join("/"));
+    const path = paths.find((each) => !isDirectory(context, each)) ?? paths.at(-1)!;
+    return context.find(`/${path}`) ? path : [];
+  });
+  return [...new Set(replacing)].sort();
+}
+
 /**
  * A directory with a program of its own also works as a root file system, and pods may run that by
- * a path such as /server. So its files are in / too.
+ * a path such as /server. So its files are in / too, unless the base image has them.
  */
 export function rootCopies(context: BuildContext): string[] {
   if (!hasOwnProgram(context)) return [];
   const conflicts = MERGED.filter((name) => !isDirectory(context, name));
+  const replacing = replacingPaths(context);
+  const replacingIn = (name: string): string[] =>
+    replacing.flatMap((path) => (path.startsWith(`${name}/`) ? path.slice(name.length + 1) : []));
   return [
-    copy(".", "/", [...KEPT, ...LINKED, ...conflicts]),
-    ...LINKED.filter((name) => isDirectory(context, name)).map((name) => copy(name, `/${name}`)),
+    copy(".", "/", [...new Set([...KEPT, ...LINKED, ...conflicts, ...replacing])]),
+    ...LINKED.filter((name) => isDirectory(context, name)).map((name) =>
+      copy(name, `/${name}`, replacingIn(name)),
+    ),
   ];
 }

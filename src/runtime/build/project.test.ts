@@ -244,3 +244,17 @@ test("a project with a static program has its files in / too", async () => {
   write("server", Buffer.from(pauseProgram()));
   expect(await inRoot()).toEqual(["package.json", "server", "lib/data"]);
 });
+
+test("a project's files never replace those of the base image", async () => {
+  const replacing = ["bin/env", "bin/cat/file", "etc/passwd", "etc/ssl", "usr/local"];
+  for (const path of ["node_modules/a/index.js", "etc/app.conf", ...replacing]) write(path);
+  write("bin/migrate", Buffer.from(pauseProgram()));
+  chmodSync(join(dir, "bin/migrate"), 0o755);
+  const paths = [...(await buildLayers()).values()].flat();
+  expect(paths).toContainValues(replacing.map((path) => `app/${path}`));
+  expect(paths.filter((path) => !path.startsWith("app/"))).toEqual([
+    "etc/app.conf",
+    "package.json",
+    "bin/migrate",
+  ]);
+});

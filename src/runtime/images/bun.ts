@@ -121,6 +121,25 @@ function writeRoot(root: string, host: Userland, linksProgram: boolean): void {
   writeUserland(root, host, linksProgram);
 }
 
+/** The path without the links from /bin and others to /usr. */
+const inUsr = (path: string): string => path.replace(/^\/(bin|lib|lib64|sbin)\//, "/usr/$1/");
+
+const textFiles: Readonly<Record<string, string>> = {
+  "/etc/passwd": PASSWD,
+  "/etc/group": "root:x:0:\nbun:x:1000:bun\nnogroup:x:65534:\n",
+  "/etc/nsswitch.conf": "hosts: files dns\n",
+};
+const BUN_LINKS = ["/usr/local/bin/bunx", "/usr/local/bin/node"];
+
+/** The paths of the image's files. */
+export const filesOfBunImage = (): string[] => [
+  ...hostFiles().files.map(({ target }) => inUsr(target)),
+  ...Object.keys(textFiles),
+  ...BUN_LINKS,
+  BUN,
+  ENTRYPOINT,
+];
+
 /** Writes everything but an appended Bun. */
 export function writeUserland(
   root: string,
@@ -136,7 +155,7 @@ export function writeUserland(
   // refuse to run unless /proc/self/exe has the name by which they were called.
   const copies = new Map<string, string>();
   for (const { source, target } of files) {
-    const destination = join(root, target.replace(/^\/(bin|lib|lib64|sbin)\//, "/usr/$1/"));
+    const destination = join(root, inUsr(target));
     if (existsSync(destination)) continue;
     const inode = inodeOf(source);
     const copy = copies.get(inode);
@@ -156,11 +175,8 @@ export function writeUserland(
     writeFileSync(join(root, ENTRYPOINT), entrypointScript(!missing.includes("bash")));
     chmodSync(join(root, ENTRYPOINT), 0o755);
   }
-  writeFileSync(join(root, "etc/passwd"), PASSWD);
-  writeFileSync(join(root, "etc/group"), "root:x:0:\nbun:x:1000:bun\nnogroup:x:65534:\n");
-  writeFileSync(join(root, "etc/nsswitch.conf"), "hosts: files dns\n");
-  symlinkSync("bun", join(root, "usr/local/bin/bunx"));
-  symlinkSync("bun", join(root, "usr/local/bin/node"));
+  for (const [path, text] of Object.entries(textFiles)) writeFileSync(join(root, path), text);
+  for (const path of BUN_LINKS) symlinkSync("bun", join(root, path));
 }
 
 export function config(layer: string, { missing }: Userland): ImageConfig {
