@@ -95,14 +95,16 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
     expect(await codeOf(api().list(configMaps))).toBe(200);
   });
 
-  test("matches a create by the name in its body", async () => {
+  test("matches a create by the name in its body, only if the rule names that verb", async () => {
     const create = (metadata: object) =>
       codeOf(api().create(configMaps, { metadata }, { dryRun: true }));
     await add({ type: "error", code: 503, verbs: ["create"], names: ["refused"] });
-    await add({ type: "lost", names: ["lost"] });
+    await add({ type: "lost", verbs: ["create"], names: ["lost"] });
+    await add({ type: "error", code: 500, names: ["accepted"] });
     expect(await create({ name: "refused" })).toBe(503);
     expect(await create({ name: "lost" })).toBe(504);
     expect(await create({ name: "accepted" })).toBe(200);
+    expect(await codeOf(api().get({ ...configMaps, name: "accepted" }))).toBe(500);
     expect(await create({ generateName: "refused" })).toBe(200);
     expect(await create({ name: 7 })).toBe(400);
   });

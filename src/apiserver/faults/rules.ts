@@ -64,13 +64,22 @@ function typeApplies({ type, verbs }: FaultRule, request: FaultTarget): boolean 
   );
 }
 
+/** A test sets up its object after it has added the rule, so a create must be asked for. */
+function nameApplies(
+  { names, verbs }: FaultRule,
+  { verb, name, subresource }: FaultTarget,
+): boolean {
+  const isNamedInBody = verb === "create" && !subresource;
+  return allows(names, isNamedInBody && !verbs?.includes("create") ? undefined : name);
+}
+
 export function matches(rule: FaultRule, request: FaultTarget): boolean {
   return (
     typeApplies(rule, request) &&
     (rule.users?.length ? rule.users.includes(request.user) : !isComponent(request.user)) &&
     allows(rule.verbs, request.verb) &&
     allows(rule.namespaces, request.namespace) &&
-    allows(rule.names, request.name) &&
+    nameApplies(rule, request) &&
     (!rule.resources?.length || rule.resources.some((pattern) => isResource(pattern, request)))
   );
 }
