@@ -47,6 +47,7 @@ export interface ComponentFinding {
   /** One of the problem codes of `kubun status`. */
   code:
     | "LeaseTaken"
+    | "LeaseShared"
     | "NodeCannotStartPods"
     | "PodSandboxFailing"
     | "PodStartFailing"

@@ -145,6 +145,7 @@ export async function controlPlane(
           options.holdsLeases && name.startsWith("kube-")
             ? new SoleLease(transport(`system:${name}`), name)
             : undefined,
+        runsBesideHolder: name === "kube-scheduler",
         make,
       }),
   );

@@ -25,6 +25,11 @@ export interface LeaderElectedOptions {
   identity?: string | undefined;
   /** Held while there is no election. If another candidate has it, this one stands for election. */
   soleLease?: SoleLease | undefined;
+  /**
+   * Whether it keeps running instead, while another holds the sole Lease. A second scheduler usually
+   * has other profiles, and so replaces nothing.
+   */
+  runsBesideHolder?: boolean;
   /** Overrides the durations of the election. */
   timing?: Partial<Settings<typeof electionOptions>>;
   transport: ApiTransport;
@@ -47,6 +52,7 @@ export class LeaderElected implements Component {
   #leading = false;
   /** Whether it stands for election only because another candidate took the sole Lease. */
   #isDisplaced = false;
+  #isBesideHolder = false;
   #running: Promise<void> | undefined;
 
   constructor(options: LeaderElectedOptions) {
@@ -61,24 +67,28 @@ export class LeaderElected implements Component {
   }
 
   get findings(): readonly ComponentFinding[] {
+    if (this.#isBesideHolder) return [{ code: "LeaseShared", detail: this.name }];
     return this.#isDisplaced && !this.#leading ? [{ code: "LeaseTaken", detail: this.name }] : [];
   }
 
   /** Starts the component. With leader election, resolves without waiting for the lease. */
   async start(): Promise<void> {
-    const { identity, make, soleLease } = this.#options;
+    const { identity, make, soleLease, runsBesideHolder } = this.#options;
     if (identity !== undefined) return this.enableLeaderElection(identity);
     const standBy = (): Promise<void> => {
       const enabled = this.enableLeaderElection(`kubun_${randomUUID()}`);
       this.#isDisplaced = true;
       return enabled;
     };
-    if (soleLease && (await soleLease.isTaken())) return standBy();
+    if (soleLease && !runsBesideHolder && (await soleLease.isTaken())) return standBy();
     const { signal } = this.#stopHolding;
     if (signal.aborted) return;
     this.#component = make();
     this.#leading = true;
-    this.#holding = soleLease?.hold(signal);
+    const onHolder = (isForeign: boolean): void => {
+      this.#isBesideHolder = isForeign;
+    };
+    this.#holding = soleLease?.hold(signal, runsBesideHolder ? onHolder : undefined);
     await this.#component.start();
     this.#holding
       ?.then(() => (signal.aborted ? undefined : standBy()))
@@ -90,6 +100,7 @@ export class LeaderElected implements Component {
     this.#isDisplaced = false;
     if (this.#running) return;
     this.#leading = false;
+    this.#isBesideHolder = false;
     this.#stopHolding.abort();
     await this.#component?.stop();
     this.#running ??= this.#run(identity);

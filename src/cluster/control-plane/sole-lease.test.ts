@@ -9,7 +9,7 @@ import { SoleLease } from "./sole-lease.ts";
 
 const name = "kube-scheduler";
 
-function setUp() {
+function setUp({ runsBesideHolder = false } = {}) {
   const transport = new MemoryApi();
   const clock = new SimulatedClock(Date.now());
   const api = resource(transport, leases, "kube-system");
@@ -41,6 +41,7 @@ function setUp() {
         identity,
         transport,
         soleLease,
+        runsBesideHolder,
         make,
       });
       stack.defer(() => elected.stop());
@@ -95,6 +96,19 @@ test("it stops its component when another candidate has taken the Lease", async 
   // With several control planes, a standby is normal.
   await elected.enableLeaderElection("one_1");
   expect(elected.findings).toEqual([]);
+});
+
+test("a scheduler keeps running beside the holder, and takes the Lease when that has gone", async () => {
+  await using plane = setUp({ runsBesideHolder: true });
+  await plane.giveTo("other");
+  const elected = await plane.start();
+  await eventually(() => expect(elected.findings).toMatchObject([{ code: "LeaseShared" }]));
+  expect(plane.state.running).toBe(1);
+  await plane.expectHolder("other");
+  plane.clock.advance(20_000);
+  await plane.expectHolder("kubun-up");
+  await eventually(() => expect(elected.findings).toEqual([]));
+  expect(plane.state.running).toBe(1);
 });
 
 test("an election does not wait for the single control plane's Lease", async () => {

@@ -35,19 +35,31 @@ export class SoleLease {
     return this.#isForeign(await cached.catch((error: unknown) => this.#logFailure(error)));
   }
 
-  /** Renews the Lease until the signal aborts, or until another candidate has it. */
-  async hold(signal: AbortSignal): Promise<void> {
+  /**
+   * Renews the Lease until the signal aborts, or until another candidate has it.
+   * @param onHolder if given, it is told of another candidate, and the Lease is taken again once
+   *   that has gone
+   */
+  async hold(signal: AbortSignal, onHolder?: (isForeign: boolean) => void): Promise<void> {
     while (!signal.aborted) {
-      try {
-        const lease = await this.#read();
-        if (signal.aborted || this.#isForeign(lease)) return;
-        await this.#write(lease, IDENTITY);
-      } catch (error) {
-        if (isLost(error) && (await this.isTaken())) return;
-        this.#logFailure(error);
-      }
+      const isForeign = await this.#renew(signal);
+      if (signal.aborted || (isForeign && !onHolder)) return;
+      onHolder?.(isForeign);
       await wait(this.#clock, RENEW_INTERVAL, signal);
     }
+  }
+
+  /** Resolves with whether another candidate has the Lease. */
+  async #renew(signal: AbortSignal): Promise<boolean> {
+    try {
+      const lease = await this.#read();
+      if (this.#isForeign(lease)) return true;
+      if (!signal.aborted) await this.#write(lease, IDENTITY);
+    } catch (error) {
+      if (isLost(error) && (await this.isTaken())) return true;
+      this.#logFailure(error);
+    }
+    return false;
   }
 
   /** Frees the Lease for an election, also if an earlier process held it. */

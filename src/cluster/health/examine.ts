@@ -25,6 +25,7 @@ import { hostLinkProblems, namespaceProblems } from "./namespaces.ts";
 import { checkPodPath, type PodPathReport } from "./pod-path.ts";
 import { withoutDuplicates } from "./report.ts";
 import { waitForRollout } from "./rollout.ts";
+import { controllerProblems, schedulingProblems } from "./unattended.ts";
 import { versionProblems } from "./version.ts";
 import { withWebhookFailures } from "./webhook-failures.ts";
 
@@ -46,6 +47,8 @@ export async function observe(
     checkPodPath(api, cluster, status),
     admissionProblems(api, !cluster.testing).then((found) => withWebhookFailures(api, found)),
     apiServiceProblems(api),
+    schedulingProblems(api),
+    status.problems?.some(({ code }) => code === "LeaseTaken") ? controllerProblems(api) : [],
   ]);
   const notTested = (error: Error): Problem =>
     problem("NotTested", "a part of the cluster", error.message);

@@ -49,6 +49,26 @@ export const problemKinds = {
     remedy: () =>
       "unless that one replaces it, stop it, or give it its own --leader-elect-resource-name",
   },
+  LeaseShared: {
+    severity: "warning",
+    message: (_, name) =>
+      `another ${name} holds the Lease and runs beside the built-in one, so both may place the same pods`,
+    remedy: () =>
+      "give it its own --leader-elect-resource-name, and only profiles that the built-in one lacks",
+  },
+  PodsNotScheduled: {
+    severity: "error",
+    message: (pod) => `no scheduler serves default-scheduler, so the pod ${pod} stays Pending`,
+    remedy: () =>
+      "start a scheduler with that profile, and give any other its own --leader-elect-resource-name",
+  },
+  ControllersIdle: {
+    severity: "error",
+    message: (deployment) =>
+      `no controller acts on the Deployment ${deployment}, and the built-in controller manager stands by`,
+    remedy: () =>
+      "stop the other controller manager, or give it its own --leader-elect-resource-name",
+  },
   DnsFailing: {
     severity: "error",
     message: (name, why) => `kube-dns does not resolve ${name}: ${why}`,
