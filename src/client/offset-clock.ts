@@ -1,13 +1,24 @@
 // A real clock with an offset, which a test can advance.
-import { type Clock, realClock, type Timer, type TimerOptions } from "../platform/time/clock.ts";
+import { logger } from "../platform/log.ts";
+import { backoffDelay } from "../platform/time/backoff.ts";
+import {
+  type Clock,
+  realClock,
+  type Timer,
+  type TimerOptions,
+  UNREF,
+} from "../platform/time/clock.ts";
 import { timeSlicerOf } from "../platform/time/time-slicer.ts";
 import { nextTurn } from "../platform/time/timers.ts";
+
+type Loop = NonNullable<TimerOptions["loop"]>;
 
 interface PendingTimer {
   readonly due: number;
   readonly run: () => void;
   readonly isDeadline: boolean;
-  timer: Timer;
+  readonly loop: Loop | undefined;
+  timer?: Timer;
 }
 
 /** Event loop turns to wait after each timer, enough for an API write and its watch events. */
@@ -19,6 +30,8 @@ const TURNS = 5;
 const MAX_ROUNDS = 20;
 /** Work that fills this many time slices in a row is taken to be endless. */
 const MAX_BUSY_TURNS = 2000;
+/** How much later than it is due an advance runs a loop's timer. */
+const loopBackoff = { initial: 100, max: 30_000 };
 
 /**
  * A clock that runs in real time, and that a test can advance. Timers that fall due meanwhile run
@@ -29,6 +42,9 @@ export class OffsetClock implements Clock {
   readonly #pendingTimers = new Set<PendingTimer>();
   readonly #pendingIo: () => Promise<unknown> | undefined;
   #busyTurns = 0;
+  /** How often advances have run each loop's timers. */
+  readonly #rounds = new WeakMap<Loop, number>();
+  readonly #slowedLoops = new Set<string>();
   #advancing: Promise<unknown> = Promise.resolve();
 
   /**
@@ -49,6 +65,14 @@ export class OffsetClock implements Clock {
     return this.#offset;
   }
 
+  /**
+   * The work that never settles, and that the last advance has therefore slowed down.
+   * @internal
+   */
+  get slowedLoops(): string[] {
+    return [...this.#slowedLoops];
+  }
+
   now(): number {
     return Math.round(Date.now() + this.#offset);
   }
@@ -62,7 +86,7 @@ export class OffsetClock implements Clock {
    * @internal
    */
   get nextDeadlineDelay(): number | undefined {
-    const first = this.#next(({ isDeadline }) => isDeadline);
+    const first = this.#next(({ isDeadline, due }) => (isDeadline ? due : undefined));
     return first && first.due - this.elapsed();
   }
 
@@ -71,19 +95,25 @@ export class OffsetClock implements Clock {
       due: this.elapsed() + Math.max(0, ms),
       run,
       isDeadline: options?.isDeadline === true,
-      timer: realClock.after(ms, () => this.#fire(pending)),
+      loop: options?.loop,
     };
+    this.#arm(pending, ms);
     this.#pendingTimers.add(pending);
     return {
       cancel: () => {
-        pending.timer.cancel();
+        pending.timer?.cancel();
         this.#pendingTimers.delete(pending);
       },
     };
   }
 
+  #arm(pending: PendingTimer, ms: number): void {
+    pending.timer?.cancel();
+    pending.timer = realClock.after(ms, () => this.#fire(pending), pending.loop && UNREF);
+  }
+
   #fire(pending: PendingTimer): void {
-    pending.timer.cancel();
+    pending.timer?.cancel();
     if (this.#pendingTimers.delete(pending)) pending.run();
   }
 
@@ -100,21 +130,35 @@ export class OffsetClock implements Clock {
 
   async #advance(ms: number): Promise<void> {
     this.#busyTurns = 0;
+    this.#slowedLoops.clear();
     await this.#settle();
     const end = this.elapsed() + ms;
     for (;;) {
-      const next = this.#next();
-      if (!next || next.due > end) break;
-      this.#offset += Math.max(0, next.due - this.elapsed());
+      const next = this.#next((pending) => this.#dueInAdvance(pending));
+      if (!next || this.#dueInAdvance(next) > end) break;
+      this.#offset += Math.max(0, this.#dueInAdvance(next) - this.elapsed());
+      if (next.loop) this.#countRound(next.loop);
       this.#fire(next);
       await this.#settle();
     }
     this.#offset += Math.max(0, end - this.elapsed());
     // Reschedule the remaining timers for the new offset.
     for (const pending of this.#pendingTimers) {
-      pending.timer.cancel();
-      pending.timer = realClock.after(pending.due - this.elapsed(), () => this.#fire(pending));
+      if (pending.loop && pending.due < end) this.#slowedLoops.add(pending.loop.name);
+      this.#arm(pending, pending.due - this.elapsed());
     }
+  }
+
+  #dueInAdvance({ due, loop }: PendingTimer): number {
+    return loop ? due + backoffDelay(loopBackoff, this.#rounds.get(loop) ?? 0) : due;
+  }
+
+  #countRound(loop: Loop): void {
+    const rounds = this.#rounds.get(loop) ?? 0;
+    if (rounds === 0)
+      logger("clock").warn("Slowing down work that never settles", { work: loop.name });
+    this.#rounds.set(loop, rounds + 1);
+    this.#slowedLoops.add(loop.name);
   }
 
   async #settle(): Promise<void> {
@@ -136,10 +180,16 @@ export class OffsetClock implements Clock {
     if (this.#busyTurns < MAX_BUSY_TURNS) this.#busyTurns = 0;
   }
 
-  #next(isWanted: (pending: PendingTimer) => boolean = () => true): PendingTimer | undefined {
+  /** @param dueOf returns undefined for a timer that does not count */
+  #next(dueOf: (pending: PendingTimer) => number | undefined): PendingTimer | undefined {
     let first: PendingTimer | undefined;
-    for (const pending of this.#pendingTimers)
-      if (isWanted(pending) && (!first || pending.due < first.due)) first = pending;
+    let firstDue = Number.POSITIVE_INFINITY;
+    for (const pending of this.#pendingTimers) {
+      const due = dueOf(pending);
+      if (due === undefined || (first && due >= firstDue)) continue;
+      first = pending;
+      firstDue = due;
+    }
     return first;
   }
 }

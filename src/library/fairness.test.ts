@@ -210,3 +210,11 @@ test("Stages that undo each other are slowed down, and logged once", async () =>
   expect((await revision()) - before).toBeWithin(10, (looping.clock.elapsed() - startedAt) / 10);
   expect(takeWakeLoops()).toHaveLength(1);
 });
+
+test("the clock advances past a Deployment whose pods are rejected, and names it", async () => {
+  await apply("Deployment", troubles["is rejected"]!);
+  await cluster.clock.advance(600_000);
+  // At upstream's rate there would be 12,000.
+  expect(createdPods).toBeWithin(34, 200);
+  expect(log).toMatch(/never settles.*replicaset default\/\S+ keeps replacing its pods/);
+});

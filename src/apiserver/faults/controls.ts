@@ -11,7 +11,9 @@ export interface TestControls {
    * The simulated clock. Undefined if the cluster has real nodes, because their clocks cannot be
    * advanced.
    */
-  readonly clock?: { now(): number; advance(ms: number): Promise<void> } | undefined;
+  readonly clock?:
+    | { now(): number; advance(ms: number): Promise<void>; readonly slowedLoops?: string[] }
+    | undefined;
   /** Set in a cluster that empties deleted namespaces as early as it can. */
   readonly kubectlDeletions?: KubectlDeletions;
 }

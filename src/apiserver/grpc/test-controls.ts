@@ -52,7 +52,7 @@ export function testControlServices(
         if (milliseconds < 0n || milliseconds > MAX_ADVANCE)
           throw invalidArgument(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);
         await clock.advance(Number(milliseconds));
-        return time(clock);
+        return { ...time(clock), slowedLoops: clock.slowedLoops ?? [] };
       },
     }),
 

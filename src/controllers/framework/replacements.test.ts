@@ -22,6 +22,8 @@ test.each([1, 10])(
       do {
         await failPods(cluster);
         await cluster.runMacrotasks(10);
+        cluster.clock.advance(0);
+        await cluster.runMacrotasks(10);
       } while (cluster.list(pods).some(({ status }) => status?.phase !== "Failed"));
       return cluster.list(pods).length;
     };

@@ -22,9 +22,24 @@ interface Limit {
   /** A workload whose spec or size has changed starts again. */
   readonly version: string;
   readonly bucket: TokenBucket;
-  /** Runs out sooner than `bucket`. Undefined after the report. */
-  unreported: TokenBucket | undefined;
-  lastEnded?: { pod: string | undefined; reason: string | undefined };
+  /** Runs out sooner than `bucket`, if pods do not last. */
+  readonly stable: TokenBucket;
+  isReported: boolean;
+  /** Whether the newest pod was one too many for `stable`, and has not been waited for. */
+  isUnstable: boolean;
+  readonly loop: { name: string };
+  /** Whether the workload waits for a token. */
+  isWaiting: boolean;
+  /** Milliseconds by which its waits ended late. They earn no tokens. */
+  lateness: number;
+  lastEnded?: coreV1.Pod;
+}
+
+/** A client that deletes one replacement after another may be a test that waits for each. */
+function isDeletedByClient(pod: coreV1.Pod): boolean {
+  const reason = condition(pod, "DisruptionTarget")?.reason;
+  if (reason) return reason === "EvictionByEvictionAPI";
+  return pod.metadata.deletionTimestamp !== undefined || isActive(pod);
 }
 
 export class Replacements<T extends KubeObject> {
@@ -37,8 +52,7 @@ export class Replacements<T extends KubeObject> {
     this.#queue = queue;
     const onEnded = (pod: coreV1.Pod): void => {
       const limit = this.#limits.get(control.ownerKey(pod));
-      const reason = pod.status?.message ?? condition(pod, "DisruptionTarget")?.message;
-      if (limit) limit.lastEnded = { pod: pod.metadata.name, reason };
+      if (limit) limit.lastEnded = pod;
     };
     control.owners.on({ delete: (owner) => void this.#limits.delete(keyOf(owner)) });
     control.pods.on({
@@ -64,25 +78,49 @@ export class Replacements<T extends KubeObject> {
       limit = {
         version,
         bucket: new TokenBucket(PODS_PER_SECOND, burst),
-        unreported: new TokenBucket(replicas / STABLE_AGE, burst),
+        stable: new TokenBucket(replicas / STABLE_AGE, burst),
+        isReported: false,
+        isUnstable: false,
+        loop: { name: `the ${this.#queue.name} ${key} keeps replacing its pods` },
+        isWaiting: false,
+        lateness: 0,
       };
       this.#limits.set(key, limit);
     }
-    const delay = Math.ceil(limit.bucket.delay(this.#ctx.clock.elapsed()));
-    if (delay > 0) this.#queue.addAfter(key, delay);
-    return delay === 0;
+    if (!limit.isWaiting) this.#waitForToken(key, limit);
+    return !limit.isWaiting;
+  }
+
+  #waitForToken(key: string, limit: Limit): void {
+    const { clock } = this.#ctx;
+    const delay = Math.ceil(limit.bucket.delay(clock.elapsed() - limit.lateness));
+    // A test clock can slow a loop down only if it passes through a timer.
+    const isLoop = limit.isUnstable && limit.lastEnded && !isDeletedByClient(limit.lastEnded);
+    limit.isUnstable = false;
+    if (delay === 0 && !isLoop) return;
+    const due = clock.elapsed() + delay;
+    const resume = (): void => {
+      limit.isWaiting = false;
+      limit.lateness += Math.max(0, clock.elapsed() - due);
+      this.#queue.add(key);
+    };
+    limit.isWaiting = true;
+    clock.after(delay, resume, { ref: false, isDeadline: true, loop: limit.loop });
   }
 
   #onCreated(key: string | undefined): void {
     const limit = this.#limits.get(key);
     if (!limit) return;
-    const now = this.#ctx.clock.elapsed();
+    const now = this.#ctx.clock.elapsed() - limit.lateness;
     limit.bucket.reserve(now);
-    if (!limit.unreported || limit.unreported.tryTake(now)) return;
-    limit.unreported = undefined;
+    limit.isUnstable = !limit.stable.tryTake(now);
+    if (!limit.isUnstable || limit.isReported) return;
+    limit.isReported = true;
+    const pod = limit.lastEnded;
+    const reason = pod && (pod.status?.message ?? condition(pod, "DisruptionTarget")?.message);
     this.#ctx.log.warn(
       `Pods keep ending right after their creation; replacing at most ${PODS_PER_SECOND} per second`,
-      { queue: this.#queue.name, key, ...limit.lastEnded },
+      { queue: this.#queue.name, key, pod: pod?.metadata.name, reason },
     );
   }
 }

@@ -12,6 +12,11 @@ export interface TimerOptions {
    * cluster that sleeps wakes for it.
    */
   readonly isDeadline?: boolean;
+  /**
+   * The work that the timer continues, if that never settles. Pass the same object each time. A
+   * test clock runs such timers less and less often while it advances.
+   */
+  readonly loop?: { readonly name: string };
 }
 
 /** For background work, which must not keep the process alive. */

@@ -26,7 +26,11 @@ export default command({
   flags: apiFlags,
   async run(values, [step]) {
     const request = { milliseconds: millisecondsOf(step) };
-    const { milliseconds } = await withTestServices(values, ({ clock }) => clock.advance(request));
-    process.stdout.write(`${new Date(Number(milliseconds)).toISOString()}\n`);
+    const time = await withTestServices(values, ({ clock }) => clock.advance(request));
+    for (const loop of time.slowedLoops)
+      process.stderr.write(
+        `kubun: warning: ${loop}, and was slowed down while the clock advanced\n`,
+      );
+    process.stdout.write(`${new Date(Number(time.milliseconds)).toISOString()}\n`);
   },
 });
