@@ -76,20 +76,26 @@ export function warnOnce(message: string): void {
 
 /**
  * JSON turns NaN and Infinity into null, and a promise or a Map into {}. Both remove fields.
- * @throws TypeError for these, except for a number in `create`, where no stored value is lost
+ * @param isStatus whether the value is in a status, which its writer computes again
+ * @throws TypeError for these, except for a number in `create` or a status, where nothing is lost
  */
-export function checkBody(caller: string, value: unknown, field = "the object"): void {
+export function checkBody(
+  caller: string,
+  value: unknown,
+  field = "the object",
+  isStatus = false,
+): void {
   if (typeof value !== "object" || value === null || "toJSON" in value) return;
   if (isPromise(value)) throw new TypeError(`${caller}: ${field} is a promise: await it first`);
   if (value instanceof Map && value.size > 0)
     throw new TypeError(`${caller}: ${field} is a Map: convert it with Object.fromEntries`);
   for (const [name, member] of Object.entries(value)) {
     if (typeof member === "number" && !Number.isFinite(member)) {
-      if (caller !== "create")
+      if (caller !== "create" && !isStatus)
         throw new TypeError(`${caller}: ${name} must be a finite number: got ${member}`);
       warnOnce(`${caller}: ${name} is ${member}, and is sent as null, which omits the field`);
     }
-    checkBody(caller, member, name);
+    checkBody(caller, member, name, isStatus || (name === "status" && field === "the object"));
   }
 }
 

@@ -125,6 +125,17 @@ describe.each(["direct", "rest", "grpc-web"])("%s", (name) => {
     const deleted = await leases.delete(name, { namespace: "default", timeout: 5 } as never);
     expect(deleted.spec).toEqual({ leaseTransitions: 1 });
   });
+
+  test("NaN in a status omits its field, and the others are reported", async () => {
+    const client = clients[name]!;
+    const kind = "v1/ReplicationController";
+    const metadata = { name };
+    const template = { metadata: { labels }, spec: podSpec };
+    await client.in(kind, "default").create({ metadata, spec: { selector: labels, template } });
+    const status = { replicas: 2, readyReplicas: Number.NaN };
+    const applied = await client.apply(kind, { metadata, status }, { subresource: "status" });
+    expect(applied.status).toEqual({ replicas: 2 });
+  });
 });
 
 test("delete needs no permission to get, and then returns the object's identity", async () => {

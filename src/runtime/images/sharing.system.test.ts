@@ -173,7 +173,13 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const [store] = cluster("one");
     await new Puller(store).pull((await push("public", ["a"])).name);
     const before = readdirSync(join(dir, "cache/manifests"));
-    const credentials = { username: "user", password: "secret" };
+    const credentials = {
+      username: "user",
+      password: "secret",
+      auth: "",
+      identityToken: "",
+      registryToken: "",
+    };
     await new Puller(store).pull((await push("private", ["b"])).name, credentials);
     expect(readdirSync(join(dir, "cache/manifests"))).toEqual(before);
   });
