@@ -22,6 +22,8 @@ test("label selectors match as upstream's do", () => {
     ["app", true],
     ["!app", false],
     ["!missing", true],
+    ["!empty", false],
+    ["empty", true],
     ["n>4,n<6", true],
     ["n > 5", false],
     ["empty=", true],
