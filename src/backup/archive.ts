@@ -109,6 +109,12 @@ class ByteReader implements AsyncDisposable {
   }
 }
 
+/** Reads the first `length` bytes of a stream, or all of a shorter one. */
+export async function readHead(source: AsyncIterable<Uint8Array>, length: number): Promise<Buffer> {
+  await using reader = new ByteReader(source);
+  return await reader.read(length);
+}
+
 /**
  * Decodes a backup file into its parts. The file is known to be complete only after the caller has
  * read the last part.

@@ -6,6 +6,7 @@ import {
   existsSync,
   openSync,
   readdirSync,
+  renameSync,
   rmSync,
   statSync,
 } from "node:fs";
@@ -17,13 +18,14 @@ import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { explainFullDisk } from "../cluster/model/full-disk.ts";
 import { chownToSudoUser, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
 import { ignoreSystemError, SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
+import { backupMagic } from "../platform/backup-magic.ts";
 import { tryLock } from "../platform/ffi.ts";
 import { PARTIAL_SUFFIX, writeDurableStream } from "../platform/files.ts";
 import { realPath } from "../platform/real-path.ts";
 import { Bucket, type S3Settings } from "../platform/runtime/s3.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { pollUntil } from "../platform/time/wait.ts";
-import { decodeArchive } from "./archive.ts";
+import { decodeArchive, readHead } from "./archive.ts";
 import { backupName, backupsToPrune, newestFirst, withoutTime } from "./names.ts";
 
 export interface BackupLocation {
@@ -32,6 +34,8 @@ export interface BackupLocation {
   /** Writes a file atomically. */
   write(name: string, content: AsyncIterable<Uint8Array>): Promise<void>;
   read(name: string): AsyncIterable<Uint8Array>;
+  /** Preserves a file that is about to be written, under its name plus `suffix`. Returns that path. */
+  setAside(name: string, suffix: string): Promise<string>;
   list(): Promise<string[]>;
   delete(name: string): Promise<void>;
 }
@@ -76,6 +80,11 @@ function directory(dir: string): BackupLocation {
       });
     },
     read: (name) => createReadStream(join(dir, name), { highWaterMark: 2 ** 20 }),
+    async setAside(name, suffix) {
+      const path = realPath(join(dir, name));
+      renameSync(path, path + suffix);
+      return path + suffix;
+    },
     list: async () => readdirSync(dir),
     delete: async (name) => rmSync(join(dir, name), { force: true }),
   };
@@ -118,6 +127,10 @@ function s3(bucketName: string, prefix: string, configFile: string | undefined):
         explain(name)(error as Error);
       }
     },
+    async setAside(name, suffix) {
+      await this.write(name + suffix, this.read(name));
+      return displayPath(name + suffix);
+    },
     list: async () =>
       (await bucket.list(prefix).catch(explain(""))).map((key) => key.slice(prefix.length)),
     delete: (name) => bucket.delete(prefix + name).catch(explain(name)),
@@ -152,6 +165,31 @@ export function openLocation(
   if (!existsSync(forWriting ? dirname(path) : path))
     throw new UsageError(`${forWriting ? dirname(path) : path} does not exist`);
   return { location: directory(dirname(path)), name: basename(path) };
+}
+
+/** False for a file that is missing or empty, or that credentials for writing alone cannot read. */
+async function hasOtherContent(location: BackupLocation, name: string): Promise<boolean> {
+  const head = await readHead(location.read(name), backupMagic.length).catch(() => undefined);
+  return head !== undefined && head.length > 0 && !head.equals(backupMagic);
+}
+
+/**
+ * Writes a backup to a file that the user has named. It replaces an earlier backup. Any other file
+ * is kept under another name, rather than refused, because scripts rely on the command's success.
+ */
+export async function writeNamedBackup(
+  location: BackupLocation,
+  name: string,
+  content: AsyncIterable<Uint8Array>,
+  note: (line: string) => void,
+): Promise<void> {
+  async function* thenSetAside(): AsyncGenerator<Uint8Array> {
+    yield* content;
+    if (!(await hasOtherContent(location, name))) return;
+    const kept = await location.setAside(name, `.replaced-${Date.now()}`);
+    note(`${location.displayPath(name)} was not a backup, so its content is kept in ${kept}.`);
+  }
+  await location.write(name, thenSetAside());
 }
 
 /** The name of a cluster's next backup. Credentials that cannot list are enough for it. */

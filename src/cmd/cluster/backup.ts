@@ -1,5 +1,10 @@
 import { encodeArchive } from "../../backup/archive.ts";
-import { nextBackupName, openLocation, pruneBackups } from "../../backup/location.ts";
+import {
+  nextBackupName,
+  openLocation,
+  pruneBackups,
+  writeNamedBackup,
+} from "../../backup/location.ts";
 import { readRestorableState } from "../../backup/read-state.ts";
 import { Summary } from "../../backup/summary.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
@@ -72,7 +77,9 @@ export default command({
       if (given && values.keep > 0)
         throw new UsageError("--keep needs a directory, or a URL that ends with a slash");
       const name = given ?? (await nextBackupName(location, cluster));
-      await location.write(name, content);
+      await (given
+        ? writeNamedBackup(location, name, content, note)
+        : location.write(name, content));
       process.stdout.write(`Saved ${summary.describe()} to ${location.displayPath(name)}\n`);
       if (values.keep > 0)
         await pruneBackups(location, cluster, { name, hasVolumes: values.volumes }, values.keep);
