@@ -3,7 +3,7 @@ import { contextName } from "../credentials/kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { parseClusterName } from "../model/cluster-name.ts";
 import type { KnownCluster } from "./catalog.ts";
-import { findByName, inferCluster, inferClusterToStop } from "./select.ts";
+import { findByName, inferCluster, inferClusterToStop, otherContextWarning } from "./select.ts";
 
 const known = (
   name: string | undefined,
@@ -75,4 +75,12 @@ test("an unnamed cluster of another directory is not stopped because it is the o
   expect(() => inferClusterToStop([dev, plain], undefined, "/installed")).toThrow(
     "2 clusters are running",
   );
+});
+
+test("stopping the only running cluster warns if kubectl's context is another", () => {
+  const warning = (current?: ReturnType<typeof context>) =>
+    otherContextWarning([dev, ci], current, dev.path);
+  expect(warning(context("production", "https://192.0.2.7"))).toMatch(/context any .*--name dev/);
+  expect(warning(context("kubun-dev", "https://127.0.0.1:6443"))).toBeUndefined();
+  expect(warning()).toBeUndefined();
 });

@@ -97,6 +97,19 @@ export function inferClusterToStop(
     : findByContext(known, context);
 }
 
+/** The warning for a cluster that is stopped only because no other one runs. */
+export function otherContextWarning(
+  known: readonly KnownCluster[],
+  context: CurrentContext | undefined,
+  path: string,
+): string | undefined {
+  const chosen = known.find((c) => c.path === path);
+  if (!context || !chosen || findByContext(known, context)) return undefined;
+  // A joined machine's context leads to its cluster through another machine.
+  if (roleOf(chosen.cluster) !== "first") return undefined;
+  return `kubectl's context ${context.name} is not a kubun cluster of this machine, so the only running one is stopped; pass ${flagFor(chosen)} to choose it explicitly`;
+}
+
 /**
  * @param missing the start of the message, such as "no cluster in /tmp/x"
  * @param deletes whether the command deletes data, so that it must not suggest another cluster

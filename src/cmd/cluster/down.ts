@@ -1,8 +1,11 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
 import { existsSync } from "node:fs";
+import { knownClusters } from "../../cluster/catalog/catalog.ts";
 import { isUnmounted, missingClusterAt, missingDirMessage } from "../../cluster/catalog/missing.ts";
 import { hasData, recreateDataDir } from "../../cluster/catalog/orphan.ts";
+import { otherContextWarning } from "../../cluster/catalog/select.ts";
+import { currentContext } from "../../cluster/credentials/kubeconfig/user-config.ts";
 import {
   checkDeletion,
   deletionImpactOf,
@@ -110,6 +113,10 @@ export default command({
     checkMayChange(cluster);
     if (cluster.hasSeparateComponents && !isRoot() && existsSync(located.dir.file("node")))
       throw needsRoot("this cluster's node ran as root");
+    const warning =
+      inferredSelector &&
+      otherContextWarning(knownClusters(), await currentContext(), located.dir.path);
+    if (warning) process.stderr.write(`${warning}\n`);
     const isDeleting = cluster.operation?.kind === "delete";
     if (values.purge && !orphan && !isDeleting)
       checkDeletion(await deletionImpactOf(located.dir, cluster), {
