@@ -163,6 +163,27 @@ test("an edit of another object in its file does not run a Job with a TTL again"
   expect((await jobs.list()).items.map(({ metadata }) => metadata.name)).toEqual(["plain"]);
 });
 
+test("after down, a Job with a TTL runs again only if it was edited", async () => {
+  await using cluster = await Cluster.start();
+  const jobs = cluster.in("batch/v1/Job", "default");
+  const job = (name: string, ttl: string): string =>
+    `{apiVersion: batch/v1, kind: Job, metadata: {name: ${name}}, spec: {${ttl} template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}}`;
+  async function jobsOfStart(ttl: number): Promise<unknown[]> {
+    // Each start has a new run directory.
+    await using _ = await start(cluster, {
+      "a.yaml": job("migrate", `ttlSecondsAfterFinished: ${ttl},`),
+      "b.yaml": job("plain", ""),
+    });
+    const { items } = await jobs.list();
+    await jobs.deleteCollection({ propagationPolicy: "Background" });
+    return items.map(({ metadata }) => metadata.name);
+  }
+  expect(await jobsOfStart(0)).toEqual(["migrate", "plain"]);
+  expect(await jobsOfStart(0)).toEqual(["plain"]);
+  expect(await jobsOfStart(5)).toEqual(["migrate", "plain"]);
+  expect(await jobsOfStart(5)).toEqual(["plain"]);
+});
+
 test("of two files with the same object, the later name wins, whichever was edited last", async () => {
   await using cluster = await Cluster.start();
   const warnings: string[] = [];

@@ -1,24 +1,20 @@
 // --manifests: keeps applying the files of a directory with server-side apply.
 // Removing a file, or an object from a file, deletes nothing.
 
-import { hash } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
-import type { Job } from "../../api/gen/batch/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { applyManifests, parseManifests } from "../../client/manifests.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { Component } from "../../platform/component.ts";
-import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { remedy } from "../model/remedy.ts";
-import { tryReadJson } from "../model/state-dir.ts";
 import type { ControlPlaneContext } from "./addon.ts";
+import { AppliedJobs, deletesItself, isJob } from "./applied-jobs.ts";
 
 const log = logger("manifests");
 
@@ -64,14 +60,8 @@ interface ManifestFile {
 const isManifest = (name: string): boolean =>
   /\.(ya?ml|json)$/.test(name) && !/(^|\/)\./.test(name);
 
-const isJob = ({ apiVersion, kind }: KubeObject): boolean =>
-  apiVersion === "batch/v1" && kind === "Job";
-const keyOf = ({ metadata }: KubeObject): string => `${metadata?.namespace}/${metadata?.name}`;
 const identityOf = ({ apiVersion, kind, metadata }: KubeObject): string =>
   `${String(apiVersion).replace(/\/?[^/]*$/, "")} ${kind} ${metadata?.namespace || "default"}/${metadata?.name}`;
-const deletesItself = (object: KubeObject): boolean =>
-  (object as Partial<Job>).spec?.ttlSecondsAfterFinished !== undefined;
-const digestOf = (object: KubeObject): string => hash("sha256", stringifyJson(object));
 
 function describeRefusal(object: KubeObject, { message }: Error): string {
   const { name, namespace = "default" } = object.metadata;
@@ -85,31 +75,6 @@ async function readObjects(file: string): Promise<KubeObject[]> {
     if (key === "kind")
       log.warn('Skipping an object that the next one replaces; separate them with "---"', { file });
   });
-}
-
-/**
- * The Jobs that were applied since the cluster was last down. A restart of the components must not
- * create one again that has finished and been deleted.
- */
-class AppliedJobs {
-  readonly #file: string;
-  /** The digest of each Job's manifest, by its namespace and name. */
-  readonly #digests: Record<string, string>;
-
-  constructor(file: string) {
-    this.#file = file;
-    this.#digests = tryReadJson(file) ?? {};
-  }
-
-  has(object: KubeObject): boolean {
-    return isJob(object) && this.#digests[keyOf(object)] === digestOf(object);
-  }
-
-  add(object: KubeObject): void {
-    if (!isJob(object)) return;
-    this.#digests[keyOf(object)] = digestOf(object);
-    writeAtomic(this.#file, JSON.stringify(this.#digests), 0o600);
-  }
 }
 
 export class Manifests implements Component {
@@ -127,7 +92,7 @@ export class Manifests implements Component {
 
   /** @param jobsFile outlasts this process, but not the cluster's next stop */
   constructor(dir: string, api: ApiTransport, jobsFile: string, clock: Clock = realClock) {
-    this.#jobs = new AppliedJobs(jobsFile);
+    this.#jobs = new AppliedJobs(jobsFile, api);
     this.#dir = dir;
     this.#api = api;
     this.#clock = clock;
@@ -167,8 +132,9 @@ export class Manifests implements Component {
     )) {
       if (this.#stopped.signal.aborted) return;
       try {
-        await applyManifests(this.#api, object, { fieldManager: FIELD_MANAGER });
-        this.#jobs.add(object);
+        await this.#jobs.applyIfDue(object, () =>
+          applyManifests(this.#api, object, { fieldManager: FIELD_MANAGER }),
+        );
         pending.delete(object);
       } catch (error) {
         pending.set(object, describeRefusal(object, error as Error));
@@ -243,9 +209,10 @@ export class Manifests implements Component {
       if (known?.version === version) return known;
       const objects = stats.isFile() ? await readObjects(path) : [];
       log.info("Applying a manifest", { file: path, objects: objects.length });
-      // An edit of the file brings back a Job that the user has deleted, but not one that has finished.
+      // An edit of the file brings back a Job that the user has deleted. `applyIfDue` decides for one
+      // with a TTL.
       const due = objects.filter(
-        (object) => !this.#jobs.has(object) || (this.#hasScanned && !deletesItself(object)),
+        (object) => !this.#jobs.has(object) || this.#hasScanned || deletesItself(object),
       );
       return {
         version,
