@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { decodeJson } from "./json.ts";
 import { builtinSchema, decodeProtobuf, encodeProtobuf } from "./protobuf.ts";
-import { cachedGoJson, fieldsJson, internFieldSet } from "./raw-json.ts";
+import { cachedGoJson, fieldsJson, internFieldSet, parseInternedJson } from "./raw-json.ts";
 
 const schema = builtinSchema({ apiVersion: "v1", kind: "ConfigMap" })!;
 const fields = { "f:data": { ".": {}, "f:shared-by-a-test": {} } };
@@ -49,4 +49,45 @@ test("a field set that keeps a subtree of an earlier one is serialized like any 
     const next = { ...earlier, [added]: { ".": {} } };
     expect(fieldsJson(next)).toBe(JSON.stringify(next));
   }
+});
+
+/** A kubelet's field set, as it is read from etcd. */
+const loadedStatusFields = (ip: string): object =>
+  internFieldSet({
+    "f:status": {
+      "f:conditions": Object.fromEntries(
+        ["Ready", "Initialized", "ContainersReady"].map((type) => [
+          `k:{"type":"${type}"}`,
+          { ".": {}, "f:status": {}, "f:type": {} },
+        ]),
+      ),
+      "f:phase": {},
+      "f:podIPs": { ".": {}, [`k:{"ip":"${ip}"}`]: { ".": {}, "f:ip": {} } },
+    },
+  });
+
+test("loaded pods share all of their status's field set but the path to their IP address", () => {
+  const parts = new Set<object>();
+  const collect = (fields: object): void => {
+    parts.add(fields);
+    Object.values(fields).forEach(collect);
+  };
+  collect(loadedStatusFields("10.0.0.1"));
+  const before = parts.size;
+  collect(loadedStatusFields("10.0.0.2"));
+  expect(parts.size - before).toBe(3);
+});
+
+test("a field set with an IP address is written in Go's key order", () => {
+  const condition = (type: string): string =>
+    `"k:{\\"type\\":\\"${type}\\"}":{".":{},"f:status":{},"f:type":{}}`;
+  const conditions = ["ContainersReady", "Initialized", "Ready"].map(condition).join();
+  expect(cachedGoJson(loadedStatusFields("10.0.0.1"))).toBe(
+    `{"f:status":{"f:conditions":{${conditions}},"f:phase":{},"f:podIPs":{".":{},"k:{\\"ip\\":\\"10.0.0.1\\"}":{".":{},"f:ip":{}}}}}`,
+  );
+});
+
+test("raw JSON that only begins like a field set keeps its values", () => {
+  const text = '{"f:a":1,"f:b":"text","f:c":[null]}';
+  expect(cachedGoJson(parseInternedJson(text))).toBe(text);
 });

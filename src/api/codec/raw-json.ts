@@ -2,7 +2,7 @@
 // same field sets, so each is parsed, serialized and stored once.
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import { deepFreeze } from "../equal.ts";
+import { deepFreeze, isObject, setKey } from "../equal.ts";
 import { parseJson } from "./exact.ts";
 import { goJson } from "./go-json.ts";
 
@@ -15,7 +15,7 @@ let totalLength = 0;
 interface SerializedForms {
   /** The text that JSON.stringify gives. */
   json?: string;
-  /** Go's encoding, for protobuf. Computed on first use. */
+  /** Go's encoding of a shared value, for protobuf. Computed on first use. */
   goJson?: string;
 }
 
@@ -78,7 +78,7 @@ const isUnique = (text: string) => text.includes('"k:{\\"ip\\":');
 /** Parses JSON text. FieldsV1 values are interned and frozen, so callers must not modify them. */
 export function parseInternedJson(text: string): unknown {
   const cached = internedByText.get(text);
-  if (cached) return cached;
+  if (cached && isFields(text)) return cached;
   const value = parseJson(text);
   return isFields(text) ? intern(text, value as object) : value;
 }
@@ -87,12 +87,14 @@ export function parseInternedJson(text: string): unknown {
  * Sorts a field set's keys recursively, as Go does. The order matters because clients compare the
  * encoded bytes.
  */
-const sorted = (value: object): object =>
-  Object.fromEntries(
-    Object.entries(value)
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([name, child]) => [name, sorted(child as object)]),
-  );
+function sorted(value: unknown): unknown {
+  // Any raw JSON can begin like a field set.
+  if (!isObject(value)) return value;
+  return Object.fromEntries(sortedEntries(value).map(([name, child]) => [name, sorted(child)]));
+}
+
+const sortedEntries = (value: object): [string, unknown][] =>
+  Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
 
 function intern(text: string, value: object): object {
   if (text.length > MAX_SHARED_LENGTH) return value;
@@ -113,15 +115,30 @@ type Fields = { readonly [element: string]: Fields };
 /** Builds a unique field set from shared subtrees. */
 function withSharedParts(json: string, fields: Fields): Fields {
   const fieldSet = new UnsharedFields(cacheBriefly({ json })) as object as Record<string, Fields>;
-  for (const name in fields) fieldSet[name] = internFieldSet(fields[name]!);
+  for (const name in fields) setKey(fieldSet, name, internSubtree(fields[name]!));
   return deepFreeze(fieldSet);
+}
+
+/** Unlike a whole field set, a subtree may be empty, or begin with an element of a list. */
+function internSubtree(subtree: Fields): object {
+  if (!isObject(subtree) || isInterned(subtree)) return subtree;
+  const text = fieldsJson(subtree);
+  return internedByText.get(text) ?? intern(text, subtree);
 }
 
 /** Serializes a value, with a cache for shared ones. */
 export function cachedGoJson(value: unknown): string {
   const cached = textsOf(value);
   if (!cached) return goJson(value);
-  cached.goJson ??= goJson(sorted(value as object));
+  if (cached.goJson !== undefined) return cached.goJson;
+  if (UnsharedFields.texts(value as object)) {
+    // Each pod would otherwise keep a text of its own.
+    const members = sortedEntries(value as object).map(
+      ([name, child]) => `${goJson(name)}:${cachedGoJson(child)}`,
+    );
+    return `{${members.join()}}`;
+  }
+  cached.goJson = goJson(sorted(value));
   return cached.goJson;
 }
 
@@ -182,5 +199,5 @@ export const isInterned = (value: unknown): boolean => textsOf(value) !== undefi
 export function internFieldSet<T extends object>(value: T): T {
   if (isInterned(value)) return value;
   const text = fieldsJson(value);
-  return (internedByText.get(text) ?? (isFields(text) ? intern(text, value) : value)) as T;
+  return (isFields(text) ? (internedByText.get(text) ?? intern(text, value)) : value) as T;
 }
