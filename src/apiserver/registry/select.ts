@@ -10,10 +10,10 @@ import {
   SelectorError,
 } from "../../api/rules/selectors.ts";
 import { badRequest } from "../../api/status.ts";
+import type { ReadScope } from "../storage/cacher.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { IndexTerm } from "../storage/indexes.ts";
 import { objectKey } from "../storage/keys.ts";
-import type { ReadScope } from "../storage/storage.ts";
 import { type CacheRange, namespaceKeySpan } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";

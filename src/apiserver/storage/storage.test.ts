@@ -1,7 +1,7 @@
 // Reads, which must see every acknowledged write although the cache may lag.
 import { describe, expect, spyOn, test } from "bun:test";
 import { StoreError } from "../../client/etcd/store-client.ts";
-import type { ReadScope } from "./storage.ts";
+import type { ReadScope } from "./cacher.ts";
 import { isPending, PROTOBUF, startStorage, TestStore, thing } from "./testing.ts";
 
 test("a server's own write is not decoded again, and returns the cached entry", async () => {
