@@ -1,11 +1,11 @@
 // The entry: `kubun <command>`.
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { isExecutable, ownBuild } from "./platform/program.ts";
 import {
-  checkEngineOptions,
   denoOptions,
+  engineOptionsFor,
+  forgetHeapOptions,
   restartWithEngineOptions,
-  shortLivedEngineOptions,
 } from "./platform/runtime/engine-options.ts";
 import { deferJit } from "./platform/runtime/jit.ts";
 import { isDeno, runtime } from "./platform/runtime/runtime.ts";
@@ -19,18 +19,12 @@ if (ownBuild === "bytecode" && process.execPath.endsWith("/bun"))
     BUN_BE_BUN: "1",
   });
 
-// envtest's etcd also runs the API server, and so does a check. This comes before the imports
-// below, which a restart would repeat.
-if (
-  isExecutable &&
-  (process.argv[2] === "check" || (process.env.KUBUN_ENVTEST && process.argv[2] === "etcd")) &&
-  process.argv[3] !== "--help" &&
-  // A restart would close the pipe of a `<(...)`.
-  !process.argv.some((argument) => /\/(dev|proc\/self)\/fd\//.test(argument))
-)
-  restartWithEngineOptions(
-    process.argv[2] === "check" ? checkEngineOptions : shortLivedEngineOptions,
-  );
+// This comes before the imports below, which a restart would repeat.
+if (isExecutable) {
+  const name = basename(process.env.KUBUN_CALLED ?? process.argv0);
+  restartWithEngineOptions(engineOptionsFor(name, process.argv.slice(2), process.env));
+  forgetHeapOptions();
+}
 
 if (isDeno) restartWithEngineOptions(denoOptions);
 

@@ -11,7 +11,8 @@ import { sdNotify } from "../platform/linux/systemd.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { logger, setLogWriter } from "../platform/log.ts";
 import { isBusy } from "../platform/process.ts";
-import { selfCommand } from "../platform/program.ts";
+import { isExecutable, selfCommand } from "../platform/program.ts";
+import { heapOptions } from "../platform/runtime/engine-options.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { runtime } from "../platform/runtime/runtime.ts";
@@ -113,7 +114,9 @@ function spawnDetached(
   [program, ...args]: readonly string[],
   errors: number | "ignore",
 ): ChildProcess {
-  const child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", errors] });
+  // The child would otherwise restart to set these options.
+  const env = { ...(isExecutable && heapOptions), ...process.env };
+  const child = spawn(program!, args, { env, detached: true, stdio: ["pipe", "pipe", errors] });
   // Ignore write errors: they mean that the child has exited, which `detach` reports.
   child.stdin!.on("error", () => undefined);
   return child;

@@ -2,6 +2,22 @@
 import { readFileSync } from "node:fs";
 import { isDeno, runtime } from "./runtime.ts";
 
+/**
+ * JavaScriptCore's options for a process that holds a cluster's objects. By default, its heap may
+ * reach six times its live size on a machine with 16 GiB or more.
+ */
+export const heapOptions: Readonly<Record<string, string>> = {
+  // New objects are collected after this many bytes, whatever the heap's size.
+  BUN_JSC_gcMaxHeapSize: String(48 * 2 ** 20),
+  // The heap's nominal limit is twice the live size, whatever the machine's RAM.
+  BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
+  BUN_JSC_heapGrowthSteepnessFactor: "0",
+  BUN_JSC_heapGrowthMaxIncrease: "1",
+  // A full collection starts once the old objects have grown to 1 / 0.43 - 1 times the live size,
+  // which is by a third.
+  BUN_JSC_minEdenToOldGenerationRatio: "0.43",
+};
+
 /** JavaScriptCore's options for a process that serves one test suite. */
 export const shortLivedEngineOptions: Readonly<Record<string, string>> = {
   // The top JIT tier takes more CPU time to compile than it saves in the first 25,000 writes.
@@ -11,7 +27,7 @@ export const shortLivedEngineOptions: Readonly<Record<string, string>> = {
   BUN_JSC_heapGrowthMaxIncrease: "1",
 };
 
-export const checkEngineOptions: Readonly<Record<string, string>> = {
+const checkEngineOptions: Readonly<Record<string, string>> = {
   ...shortLivedEngineOptions,
   // Each cluster's scheduler has a WebAssembly memory. The engine has only a few fast ones, and
   // collects the whole heap to free one.
@@ -23,6 +39,37 @@ export const denoOptions: Readonly<Record<string, string>> = {
   // between slices, such as a long list, would then hold up every other request.
   DENO_TOKIO_EVENT_INTERVAL: "1",
 };
+
+/** The commands that hold a cluster's objects, by their own names and upstream's. */
+const HOLDS_OBJECTS =
+  /^(up|join|control-plane|store|etcd|(kube-)?(apiserver|controller-manager|scheduler))$/;
+
+/**
+ * JavaScriptCore's options for a command line.
+ * @param name the name that the program was called by
+ */
+export function engineOptionsFor(
+  name: string,
+  args: readonly string[],
+  env: Readonly<Record<string, string | undefined>>,
+): Readonly<Record<string, string>> {
+  const [command = "", first] = args;
+  // A restart would close the pipe of a `<(...)`.
+  if (first === "--help" || args.some((argument) => /\/(dev|proc\/self)\/fd\//.test(argument)))
+    return {};
+  if (command === "check") return checkEngineOptions;
+  // envtest's etcd also runs the API server.
+  if (env.KUBUN_ENVTEST) return command === "etcd" ? shortLivedEngineOptions : {};
+  // The process that this one spawns gets the options.
+  if (args.includes("--detach")) return {};
+  return HOLDS_OBJECTS.test(command) || HOLDS_OBJECTS.test(name) ? heapOptions : {};
+}
+
+/** Keeps `heapOptions` from the programs that this process starts, which may be any Bun. */
+export function forgetHeapOptions(): void {
+  for (const [name, value] of Object.entries(heapOptions))
+    if (process.env[name] === value) delete process.env[name];
+}
 
 /** Deno's own flags, such as its permissions, are not in `process.argv`. */
 const commandLine = (): string[] =>
