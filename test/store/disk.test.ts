@@ -1,5 +1,7 @@
 // A full disk, and logs that a crash or a bad disk left damaged.
 import { afterEach, describe, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { readdirSync, readlinkSync, statSync, writeFileSync } from "node:fs";
 import { createClient } from "../../src/rpc/client.ts";
 import {
   AlarmRequest_AlarmAction,
@@ -103,6 +105,83 @@ describe.skipIf(lacks("root"))("a member whose disk is full", () => {
     await until("room to be noticed", () => put(member, "/after", "x"), RETRY_ERRORS);
     expect((await alarms(member)).alarms).toEqual([]);
     expect(await all(member, "/after")).toEqual(new Map([["/after", "x"]]));
+  });
+});
+
+describe.skipIf(lacks("root"))("the scratch file of old revisions", () => {
+  const MIB = 1024 * 1024;
+  const key = bytes("/big");
+
+  /** Writes incompressible values to one key, until there are `count` or the disk is full. */
+  const churn = (m: Member, count: number) =>
+    withChannel(m.endpoint, async (c) => {
+      const written = new Map<bigint, Buffer>();
+      while (written.size < count) {
+        const value = randomBytes(MIB / 2);
+        try {
+          const { header } = await createClient(KV, c).put({ key, value }, { timeout: 30_000 });
+          written.set(header!.revision, value);
+        } catch (error) {
+          if (error instanceof RpcError && error.code === Code.ResourceExhausted) break;
+          throw error;
+        }
+      }
+      return written;
+    });
+
+  const expectHistory = (m: Member, written: Map<bigint, Buffer>) =>
+    withChannel(m.endpoint, async (c) => {
+      for (const [revision, value] of written) {
+        const { kvs } = await createClient(KV, c).range({ key, revision }, { timeout: 30_000 });
+        expect(value.equals(kvs[0]!.value)).toBe(true);
+      }
+    });
+
+  /** The file has no name, so it is reached through the member's descriptor. */
+  const scratchFileOf = (m: Member): Promise<string> =>
+    until("a scratch file of 2 MiB", () => {
+      const dir = `/proc/${m.pid}/fd`;
+      return readdirSync(dir)
+        .map((fd) => `${dir}/${fd}`)
+        .find((path) => {
+          try {
+            return readlinkSync(path).includes("/scratch.tmp") && statSync(path).size >= 2 * MIB;
+          } catch {
+            return false;
+          }
+        });
+    });
+
+  test("loses no revision while the disk fills up, nor in a restart on the full disk", async () => {
+    const cluster = await startCluster({ diskBytes: 112 * MIB });
+    const member = cluster.members[0]!;
+    const first = await churn(member, 24);
+    await scratchFileOf(member);
+    const rest = await churn(member, 1000);
+    expect(rest.size).toBeLessThan(1000);
+    const written = new Map([...first, ...rest]);
+    await expectHistory(member, written);
+    await member.kill();
+    member.start();
+    await serving(member);
+    await expectHistory(member, written);
+  });
+
+  test("is replaced from the WAL when it is damaged on every member", async () => {
+    const cluster = await startCluster({ members: 3 });
+    const written = await churn(cluster.members[0]!, 24);
+    for (const member of cluster.members) {
+      const file = await scratchFileOf(member);
+      writeFileSync(file, randomBytes(2 * MIB), { flag: "r+" });
+    }
+    for (const member of cluster.members) {
+      await until(
+        "the history",
+        () => expectHistory(member, written).then(() => true),
+        RETRY_ERRORS,
+      );
+      expect(member.log).toContain("Failed to read the scratch file");
+    }
   });
 });
 
