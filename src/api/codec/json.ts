@@ -34,6 +34,8 @@ interface FieldPlan {
   goType: string;
   shape: "one" | "list" | "map";
   decode: Decode;
+  /** A single string, which is kept as it is. */
+  isText: boolean;
   absent: Absent;
   /** The value to use with Absent.Value. */
   zero: unknown;
@@ -311,6 +313,7 @@ function planField(owner: MessageSchema | undefined, f: FieldSchema): FieldPlan 
           : customCodec
             ? customCodec.decode
             : message,
+    isText: shape === "one" && f.type === "string" && !f.any,
     absent: Absent.Omit,
     zero: undefined,
     dropZero: false,
@@ -404,7 +407,10 @@ function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: st
   for (let i = 0; i < fields.length; i++) {
     const f = fields[i]!;
     const v = values[i];
-    const result = v === undefined || v === null ? undefined : decodeField(d, v, f);
+    let result: unknown;
+    // Most fields are strings, which need neither a call nor a path for errors.
+    if (f.isText && typeof v === "string" && v !== "") result = v;
+    else if (v !== undefined && v !== null) result = decodeField(d, v, f);
     if (result !== undefined) out[f.name] = result;
     else if (f.absent === Absent.Value) out[f.name] = f.zero === undefined ? [] : f.zero;
     else if (f.absent === Absent.Struct) {

@@ -1,5 +1,6 @@
 // Estimates whether an object is too large to process on the main thread.
 import { isInterned } from "../../api/codec/raw-json.ts";
+import { isObject } from "../../api/equal.ts";
 
 /**
  * The weight of a typical pod is about 200. Even quadratic work on this much takes only
@@ -41,10 +42,35 @@ function weigh(value: unknown, budget: number, depth: number): number {
     left -= key.length >> 8;
     // Most members are strings, which need no call.
     if (typeof member === "string") left -= 1 + ((depth + 1) >> 4) + (member.length >> 8);
+    else if (depth === 0 && isObject(member) && Object.isFrozen(member))
+      left = weighFrozenMember(member, left);
     // Skip shared fieldsV1 sets. Their size is bounded, and walking them would be half of the work
     // for most objects.
     else if (key !== "fieldsV1" || !isInterned(member)) left = weigh(member, left, depth + 1);
   }
+  return left;
+}
+
+/**
+ * The weights of frozen top-level members, such as a stored object's `spec`. A write weighs them
+ * several times, and the next revisions share most. A WeakMap would slow every garbage collection.
+ */
+const knownWeights = new Map<object, number>();
+/** Bounds what `knownWeights` keeps alive. */
+const MAX_KNOWN_WEIGHT = 20_000;
+let knownWeight = 0;
+
+function weighFrozenMember(member: object, budget: number): number {
+  const known = knownWeights.get(member);
+  if (known !== undefined) return budget - known;
+  const left = weigh(member, budget, 1);
+  if (left < 0) return left;
+  if (knownWeight > MAX_KNOWN_WEIGHT) {
+    knownWeights.clear();
+    knownWeight = 0;
+  }
+  knownWeights.set(member, budget - left);
+  knownWeight += budget - left;
   return left;
 }
 

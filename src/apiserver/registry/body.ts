@@ -11,7 +11,7 @@ import { schemaForVersion } from "../../api/schema.ts";
 import { badRequest, invalid, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
 import { ErrorList } from "../../api/validation/errors.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import type { MutableObject } from "../model/object.ts";
+import type { ApiObject, MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 
 /** The kind and request for which a body is decoded. */
@@ -152,6 +152,20 @@ export function decodeBody(
   object.metadata ??= {};
   info.defaults?.(object, gates);
   return object;
+}
+
+/**
+ * The spec, if a status write left it untouched. It needs no decoding, because the stored spec is
+ * kept.
+ */
+export function unchangedSpec(
+  { schema, statusDefaultsReadSpec }: Kind,
+  { spec }: ApiObject,
+  next: unknown,
+): unknown {
+  return !schema.customShape && !statusDefaultsReadSpec && (next as ApiObject | null)?.spec === spec
+    ? spec
+    : undefined;
 }
 
 /** Rejects, warns about or ignores unknown and duplicate fields, according to fieldValidation. */

@@ -1,7 +1,6 @@
 // The four kinds of PATCH as functions from the current object to the next.
 
 import { copy, isObject } from "../../api/equal.ts";
-import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { goText, PatchError } from "../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../api/patch/json.ts";
@@ -18,9 +17,15 @@ import {
 } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import type { ApiObject, MutableObject } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import type { RequestScope } from "./body.ts";
-import { type Body, BodyDecodeError, decodeBody, validateCustomType } from "./body.ts";
+import {
+  type Body,
+  BodyDecodeError,
+  decodeBody,
+  unchangedSpec,
+  validateCustomType,
+} from "./body.ts";
 
 /** Where the error of a strategic merge patch prints the patch. */
 const QUOTED_PATCH = /(?<= in map: ).*/s;
@@ -107,20 +112,6 @@ function decodePatched(
     const message = `Invalid value: ${JSON.stringify(isHidden ? REDACTED : value)}: ${error.detail}`;
     throw invalid({ kind: "" }, "", [{ reason: "FieldValueInvalid", field: "patch", message }]);
   }
-}
-
-/**
- * The spec, if a status patch left it untouched. It needs no decoding, because the stored spec is
- * kept.
- */
-function unchangedSpec(
-  { schema, statusDefaultsReadSpec }: Kind,
-  { spec }: ApiObject,
-  next: unknown,
-): unknown {
-  return !schema.customShape && !statusDefaultsReadSpec && (next as ApiObject | null)?.spec === spec
-    ? spec
-    : undefined;
 }
 
 function unprocessable(message: string): StatusError {

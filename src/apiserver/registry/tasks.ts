@@ -14,7 +14,7 @@ import type { RequestContext } from "../model/request.ts";
 import { checkResultSize } from "../offload/outcome.ts";
 import { taskThread } from "../offload/thread.ts";
 import { isLarge } from "../offload/weight.ts";
-import { type Body, decodeBody, type RequestScope } from "./body.ts";
+import { type Body, decodeBody, type RequestScope, unchangedSpec } from "./body.ts";
 import { validateWrite } from "./checks.ts";
 import { managedFieldsOf, serverSideApply } from "./managed.ts";
 import {
@@ -142,6 +142,23 @@ export const decode = (
   equivalentVersions?: readonly string[],
 ): MutableObject | Promise<MutableObject> =>
   runTask("decode", scope, { body, equivalentVersions }, isLarge(body.value));
+
+/**
+ * Like {@link decode}, for an update of the status. A caller in this process sends the cached object
+ * with another status, whose spec is most of the body.
+ */
+export async function decodeStatusUpdate(
+  scope: RequestScope,
+  body: Body,
+  cached: KubeObject | undefined,
+): Promise<MutableObject> {
+  const spec = cached && unchangedSpec(scope.info, cached, body.value);
+  if (!spec) return decode(scope, body);
+  const value = { ...(body.value as object), spec: undefined };
+  const object = await decode(scope, { ...body, value });
+  object.spec = spec;
+  return object;
+}
 
 /**
  * Applies a patch of any type and returns the new object. Runs in the worker thread if the patch or

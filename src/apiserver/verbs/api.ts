@@ -35,7 +35,7 @@ import { get, type ListResult, list, unreadableWarning } from "../registry/read.
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { parseShard, type Shard } from "../registry/shards.ts";
 import { checkNamespace, nameMismatch } from "../registry/steps.ts";
-import { decode, patch } from "../registry/tasks.ts";
+import { decode, decodeStatusUpdate, patch } from "../registry/tasks.ts";
 import {
   invalidUnsafeDeleteError,
   isUnsafeDelete,
@@ -44,6 +44,7 @@ import {
 import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
+import { objectKey } from "../storage/keys.ts";
 import { scale } from "../subresources/scale.ts";
 import { readWholeObject } from "../subresources/subresource.ts";
 import { lastAppliedManifest, replaceDefaultObject, type UserWrite } from "./default-objects.ts";
@@ -369,7 +370,14 @@ export class Api {
     const resource = this.resource(target);
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
-    const object = await decode(this.#scope(info, context), body);
+    const scope = this.#scope(info, context);
+    const object = await (target.subresource === "status"
+      ? decodeStatusUpdate(
+          scope,
+          body,
+          resource.watchCache.get(objectKey(target.namespace, target.name))?.object,
+        )
+      : decode(scope, body));
     context.audit?.logRequestObject(info, object);
     checkAddress(resource, object, target);
     // 1.33 checks the UID before it notices that the object is missing.
