@@ -1,4 +1,5 @@
 // Computes a pod's resource requests and limits (k8s.io/component-helpers/resource).
+import { deepEqual } from "../equal.ts";
 import type * as coreV1 from "../gen/core/v1.ts";
 import {
   compareQuantity,
@@ -138,10 +139,21 @@ export const podLimits = (spec: coreV1.PodSpec): Amounts =>
  * A pod's usage during a resize: the largest of its containers' desired, allocated and actual
  * totals (KEP-1287).
  */
-export function usageDuringResize(
-  { spec, status }: coreV1.Pod,
+export const usageDuringResize = (
+  pod: coreV1.Pod,
   defaultRequests?: Readonly<Record<string, string>>,
-): { requests: Quantities; limits: Quantities } {
+): { requests: Quantities; limits: Quantities } => ({
+  requests: totalDuringResize(pod, "requests", defaultRequests),
+  limits: totalDuringResize(pod, "limits"),
+});
+
+const resizeStages = ["desired", "allocated", "actual"] as const;
+
+function totalDuringResize(
+  { spec, status }: coreV1.Pod,
+  what: "requests" | "limits",
+  defaults?: ResourceList,
+): Quantities {
   const isInfeasible =
     status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
   const longRunning = new Set(
@@ -153,24 +165,25 @@ export function usageDuringResize(
       c,
     ]),
   );
-  const largestTotal = (what: "requests" | "limits", defaults?: ResourceList): Quantities => {
-    const largest: Quantities = new Map();
-    for (const stage of ["desired", "allocated", "actual"] as const) {
-      const total = aggregate(spec, ({ name, resources }) => {
-        const desired = resources?.[what];
-        const reported = longRunning.has(name) ? statuses.get(name) : undefined;
-        if (!reported?.resources) return { ...defaults, ...desired };
-        const actual = reported.resources[what];
-        const allocated = (what === "requests" && reported.allocatedResources) || actual;
-        const stages = { desired: isInfeasible ? allocated : desired, allocated, actual };
-        // A stage that lacks a resource, as a status may, has the amount of another stage.
-        return { ...defaults, ...actual, ...allocated, ...stages.desired, ...stages[stage] };
-      });
-      raiseToMax(largest, total);
-    }
-    return largest;
-  };
-  const podLevel = (what: "requests" | "limits") => {
+  let hasDifferentStages = false;
+  const largest: Quantities = new Map();
+  for (const stage of resizeStages) {
+    const total = aggregate(spec, ({ name, resources }) => {
+      const desired = resources?.[what];
+      const reported = longRunning.has(name) ? statuses.get(name) : undefined;
+      if (!reported?.resources) return { ...defaults, ...desired };
+      const actual = reported.resources[what];
+      const allocated = (what === "requests" && reported.allocatedResources) || actual;
+      hasDifferentStages ||= !deepEqual(actual, desired) || !deepEqual(allocated, desired);
+      const stages = { desired: isInfeasible ? allocated : desired, allocated, actual };
+      // A stage that lacks a resource, as a status may, has the amount of another stage.
+      return { ...defaults, ...actual, ...allocated, ...stages.desired, ...stages[stage] };
+    });
+    raiseToMax(largest, total);
+    // Most pods that get here are only being deleted, which also increases the generation.
+    if (!hasDifferentStages) break;
+  }
+  const podLevel = () => {
     const desired = spec.resources?.[what];
     if (!desired || !status?.resources) return desired;
     const all = maxResourceList(
@@ -180,14 +193,8 @@ export function usageDuringResize(
     );
     return Object.fromEntries(Object.entries(all).filter(([name]) => name in desired));
   };
-  const resized = {
-    ...spec,
-    resources: { requests: podLevel("requests"), limits: podLevel("limits") },
-  };
-  return {
-    requests: requestsOfPod(largestTotal("requests", defaultRequests), resized),
-    limits: limitsOfPod(largestTotal("limits"), resized),
-  };
+  const resized = { ...spec, resources: { [what]: podLevel() } };
+  return what === "requests" ? requestsOfPod(largest, resized) : limitsOfPod(largest, resized);
 }
 
 /**
@@ -200,7 +207,7 @@ export const effectiveRequests = (
 ): Amounts =>
   (pod.metadata.generation ?? 0) === 1 || !pod.status?.containerStatuses
     ? podRequests(pod.spec, defaultRequests)
-    : amounts(usageDuringResize(pod, defaultRequests).requests);
+    : amounts(totalDuringResize(pod, "requests", defaultRequests));
 
 function maxResourceList(...lists: readonly ResourceList[]): Record<string, string> {
   const max: Record<string, string> = {};

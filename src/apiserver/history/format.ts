@@ -6,7 +6,8 @@
 // The index is JSON, so that a search decompresses only the blocks that it needs. The values
 // section holds the old and the new etcd value of each change, compressed together with zstd.
 // Values that are encrypted in etcd stay encrypted.
-import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { crc32, zstdDecompressSync } from "node:zlib";
+import { runtime } from "../../platform/runtime/runtime.ts";
 import type { Author } from "../storage/author.ts";
 
 export const segmentHeader: Buffer = Buffer.concat([
@@ -84,10 +85,7 @@ export function encodeBlock(span: Span, changes: readonly (ChangeMetadata & Valu
   );
   const index = Buffer.from(JSON.stringify({ ...span, rows }));
   const plain = Buffer.concat(changes.flatMap(({ before, after }) => [before, after]));
-  const values =
-    plain.length === 0
-      ? plain
-      : zstdCompressSync(plain, { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
+  const values = plain.length === 0 ? plain : runtime.zstdCompress(plain, 1);
   const block = Buffer.concat([Buffer.alloc(BLOCK_HEADER), index, values]);
   block.writeUInt32LE(index.length, 4);
   block.writeUInt32LE(values.length, 8);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { deepFreeze } from "../../api/equal.ts";
-import { isLarge } from "./weight.ts";
+import { isLarge, isLargeWrite } from "./weight.ts";
 
 const part = (values: number): object => ({ items: new Array(values).fill(0) });
 
@@ -22,4 +22,15 @@ test("the revisions of an object walk their shared spec once", () => {
   });
   for (let revision = 0; revision < 10; revision++) isLarge({ spec, status: { revision } });
   expect(reads).toBe(1);
+});
+
+test.each([
+  ["a large old object", part(0), part(6000), part(0), true, true],
+  ["a large body", part(0), part(0), part(6000), true, true],
+  ["two parts that are only large together", part(6000), part(3000), part(3000), true, true],
+  ["a body that defaults can make large", part(6000), undefined, part(600), true, true],
+  ["a small body with copy operations", part(6000), part(10), part(10), false, true],
+  ["small parts", part(400), part(400), part(100), true, false],
+])("whether a write with %s is large", (_, object, old, body, followsBody, expected) => {
+  expect(isLargeWrite(object, old, body, followsBody)).toBe(expected);
 });

@@ -74,9 +74,36 @@ function weighFrozenMember(member: object, budget: number): number {
   return left;
 }
 
+/** A value's weight, or Infinity if it is large. */
+function weightOf(value: unknown): number {
+  const budget = LARGE_WEIGHT * thresholdFactor;
+  const left = weigh(value, budget, 0);
+  return left < 0 ? Number.POSITIVE_INFINITY : budget - left;
+}
+
 /**
  * Whether a JSON value is too large to process on the main thread. The check itself takes only
  * microseconds.
  */
-export const isLarge = (value: unknown): boolean =>
-  weigh(value, LARGE_WEIGHT * thresholdFactor, 0) < 0;
+export const isLarge = (value: unknown): boolean => weightOf(value) === Number.POSITIVE_INFINITY;
+
+/** The defaults of a built-in kind make a body about this many times heavier, at most. */
+const MAX_DEFAULTS_FACTOR = 10;
+
+/**
+ * Whether any object of a write is large.
+ * @param followsBody whether `object` has only what `old`, `body` and a built-in kind's defaults add
+ */
+export function isLargeWrite(
+  object: unknown,
+  old: unknown,
+  body: unknown,
+  followsBody: boolean,
+): boolean {
+  const oldWeight = weightOf(old);
+  const bodyWeight = weightOf(body);
+  if (oldWeight + bodyWeight === Number.POSITIVE_INFINITY) return true;
+  const isSurelySmall =
+    oldWeight + MAX_DEFAULTS_FACTOR * bodyWeight < LARGE_WEIGHT * thresholdFactor;
+  return followsBody && isSurelySmall ? false : isLarge(object);
+}

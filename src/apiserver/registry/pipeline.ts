@@ -1,7 +1,7 @@
 // The steps of every CREATE and UPDATE, between authorization and storage.
 
 import { nextTurn } from "../../platform/time/timers.ts";
-import { isLarge } from "../offload/weight.ts";
+import { isLargeWrite } from "../offload/weight.ts";
 import { dedupeOwnersAfterAdmission, dedupeOwnersBeforeAdmission } from "./owner-references.ts";
 import type { Write } from "./steps.ts";
 import * as steps from "./steps.ts";
@@ -94,7 +94,9 @@ export const pipeline: readonly Step[] = [
 
 /** Runs all steps, after which the object is ready to be stored. */
 export async function runWritePipeline(write: Write): Promise<void> {
-  write.large = isLarge(write.object) || isLarge(write.old) || isLarge(write.options.requestBody);
+  const { requestBody, isJsonPatch } = write.options;
+  const followsBody = requestBody !== undefined && !isJsonPatch && !write.kind.schema.customShape;
+  write.large = isLargeWrite(write.object, write.old, requestBody, followsBody);
   for (const step of pipeline) {
     const wait = step.run(write);
     if (wait) await wait;

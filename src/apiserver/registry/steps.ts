@@ -36,6 +36,8 @@ export interface WriteOptions {
   readonly skipManagedFields?: boolean;
   /** In a patch the UID is an ordinary field. In an update it is a precondition. */
   readonly isPatch?: boolean;
+  /** Its copy operations add values that are not in `requestBody`. */
+  readonly isJsonPatch?: boolean;
   /**
    * Prepares and validates an update as a new object, which inherits no field and may change
    * immutable ones. Admission still sees the update.

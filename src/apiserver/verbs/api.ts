@@ -453,6 +453,7 @@ export class Api {
       subresource: target.subresource,
       prepare: sub?.prepare,
       isPatch: true,
+      isJsonPatch: type === "json",
       requestBody: values,
     };
     const applyOptions = type === "apply" && {
