@@ -27,7 +27,7 @@ export const shortLivedEngineOptions: Readonly<Record<string, string>> = {
   BUN_JSC_heapGrowthMaxIncrease: "1",
 };
 
-const checkEngineOptions: Readonly<Record<string, string>> = {
+export const checkEngineOptions: Readonly<Record<string, string>> = {
   ...shortLivedEngineOptions,
   // Each cluster's scheduler has a WebAssembly memory. The engine has only a few fast ones, and
   // collects the whole heap to free one.

@@ -84,7 +84,7 @@ test("TLS handshakes are served in their order, and an open connection is served
     { host: "127.0.0.1", port: 0 },
     { tls: first, request: answer, request1: answer },
   );
-  const { port } = listener.address as AddressInfo;
+  const { port } = listener.address as { port: number };
   const open = connect({ host: "127.0.0.1", port, ca: [first.cert] });
   const request = (): Promise<unknown> => {
     open.write("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
