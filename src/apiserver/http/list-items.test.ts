@@ -4,7 +4,7 @@ import { ListItems } from "./list-items.ts";
 
 const MIB = 2 ** 20;
 
-test("long lists of one encoding share their items, although no entry caches them", () => {
+test("long lists of one encoding share all but their first MiB, although no entry caches them", () => {
   const entries = Array.from({ length: 20 }, (_, i) => new Entry(`${i}`, i, { metadata: {} }));
   let encodedBytes = 0;
   const encode = (): Uint8Array => {
@@ -16,6 +16,6 @@ test("long lists of one encoding share their items, although no entry caches the
     for (const entry of entries) list.add(entry);
     return list;
   });
-  expect(encodedBytes).toBe(2 * 20 * MIB);
-  expect(new Set(lists.flatMap(({ items }) => items)).size).toBe(2 * 20);
+  expect(encodedBytes).toBe((2 * 20 + 2) * MIB);
+  expect(new Set(lists.flatMap(({ items }) => items)).size).toBe(2 * 20 + 2);
 });

@@ -5,8 +5,18 @@ import type { Entry } from "../storage/entry.ts";
 /** Lists up to this size find their items in the entries' caches. */
 const LONG_LIST_BYTES = 16 * 2 ** 20;
 
-/** The references are weak, because a list can end in many ways, on three transports. */
-const longLists = new Set<WeakRef<ListItems>>();
+/**
+ * A list looks for others after each of these bytes. Doing so can keep a finished one from being
+ * collected, so short lists never do.
+ */
+const SEARCH_INTERVAL_BYTES = 2 ** 20;
+const MAX_LONG_LISTS = 8;
+
+/**
+ * The newest comes first. The references are weak, because a list can end in many ways, on three
+ * transports.
+ */
+const longLists: WeakRef<ListItems>[] = [];
 
 /** A response must keep this reachable for as long as it is being sent. */
 export class ListItems {
@@ -18,6 +28,9 @@ export class ListItems {
   readonly #entries: readonly Entry[];
   readonly #encode: (entry: Entry) => Uint8Array;
   #bytes = 0;
+  #nextSearch = SEARCH_INTERVAL_BYTES;
+  /** The items of other long lists, while this one is being encoded. */
+  #others: ReadonlyMap<Entry, Uint8Array>[] = [];
   /** Set once the list is long. */
   #byEntry: Map<Entry, Uint8Array> | undefined;
 
@@ -35,16 +48,23 @@ export class ListItems {
     if (this.#byEntry) this.#byEntry.set(entry, item);
     else if (this.#bytes > LONG_LIST_BYTES) {
       this.#byEntry = new Map(this.items.map((bytes, i) => [this.#entries[i]!, bytes]));
-      longLists.add(new WeakRef(this));
+      if (longLists.unshift(new WeakRef(this)) > MAX_LONG_LISTS) longLists.pop();
     }
+    if (this.items.length === this.#entries.length) this.#others = [];
+    else if (this.#bytes >= this.#nextSearch) this.#searchOthers();
+  }
+
+  #searchOthers(): void {
+    this.#nextSearch = this.#bytes + SEARCH_INTERVAL_BYTES;
+    this.#others = longLists.flatMap((reference) => {
+      const list = reference.deref();
+      return list !== this && list?.encoding === this.encoding ? [list.#byEntry!] : [];
+    });
   }
 
   #findInOtherList(entry: Entry): Uint8Array | undefined {
-    if (longLists.size === 0) return undefined;
-    for (const reference of longLists) {
-      const list = reference.deref();
-      if (!list) longLists.delete(reference);
-      const item = list?.encoding === this.encoding ? list.#byEntry!.get(entry) : undefined;
+    for (const other of this.#others) {
+      const item = other.get(entry);
       if (item) return item;
     }
     return undefined;

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { mustRun } from "../process.ts";
 import { engineOptionsFor, heapOptions, shortLivedEngineOptions } from "./engine-options.ts";
 
 test.each([
@@ -23,4 +24,20 @@ test("under envtest, only etcd restarts, because it also runs the API server", (
   const env = { KUBUN_ENVTEST: "1" };
   expect(engineOptionsFor("kubun", ["etcd"], env)).toBe(shortLivedEngineOptions);
   expect(engineOptionsFor("kubun", ["kube-apiserver"], env)).toEqual({});
+});
+
+test("with the heap's options, 200 MB of values that are replaced in turn take under twice that", async () => {
+  const program = `
+    const before = process.memoryUsage.rss();
+    const values = [];
+    let peak = 0;
+    for (let i = 0; i < 50_000; i++) {
+      values[i % 10_000] = new Uint8Array(20_000).fill(1);
+      if (i % 100 === 0) peak = Math.max(peak, process.memoryUsage.rss() - before);
+    }
+    console.log(String(peak));`;
+  // A concurrent collection ends later on a busy machine.
+  const env = { ...process.env, ...heapOptions, BUN_JSC_useConcurrentGC: "0" };
+  const peak = Number(await mustRun([process.execPath, "--eval", program], { env }));
+  expect(peak).toBeLessThan(400e6);
 });
