@@ -1,6 +1,5 @@
 import { read } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { copyBytes } from "../bytes.ts";
 
 const CHUNK = 256 * 1024;
 /** Milliseconds between reads of a non-blocking pipe that is empty. */
@@ -25,6 +24,6 @@ export async function* standardInput(): AsyncGenerator<Uint8Array> {
     const length = await readInto(buffer);
     if (length === 0) return;
     if (length === undefined) await delay(RETRY_DELAY_MS);
-    else yield copyBytes(buffer, 0, length);
+    else yield new Uint8Array(buffer.subarray(0, length));
   }
 }

@@ -1,4 +1,3 @@
-import { copyBytes } from "../../../bytes.ts";
 import type { Input, Processes } from "../../model/processes.ts";
 
 const inputOf = (sink: Bun.FileSink): Input => ({
@@ -41,7 +40,7 @@ export const bunProcesses: Processes = {
     const { promise: drained, resolve } = Promise.withResolvers<void>();
     const child = Bun.spawn([...argv], {
       // Copy the chunk, because the terminal may reuse its buffer.
-      terminal: { data: (_, chunk) => data(copyBytes(chunk)), exit: () => resolve() },
+      terminal: { data: (_, chunk) => data(new Uint8Array(chunk)), exit: () => resolve() },
     });
     const terminal = child.terminal!;
     return {
