@@ -93,15 +93,21 @@ function hasEmptyCollection(schema: MessageSchema, sent: unknown): boolean {
     if (!isComposite(given)) continue;
     const field = schema.byJsonName.get(name);
     if (!field) continue;
-    const elements = Array.isArray(given)
-      ? given
-      : field.list || field.map
-        ? Object.values(given)
-        : [given];
-    if (elements.length === 0) return true;
     const inner = innerSchemaOf(field, schema);
-    if (inner?.json !== "OBJECT") continue;
-    for (const element of elements) if (hasEmptyCollection(inner, element)) return true;
+    const hasMessages = inner?.json === "OBJECT";
+    if (Array.isArray(given)) {
+      if (given.length === 0) return true;
+      if (hasMessages)
+        for (const element of given) if (hasEmptyCollection(inner, element)) return true;
+    } else if (field.list || field.map) {
+      let isEmpty = true;
+      for (const key in given) {
+        isEmpty = false;
+        if (!hasMessages) break;
+        if (hasEmptyCollection(inner, given[key])) return true;
+      }
+      if (isEmpty) return true;
+    } else if (hasMessages && hasEmptyCollection(inner, given)) return true;
   }
   return false;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { deepFreeze } from "../../api/equal.ts";
-import { isLarge, isLargeWrite } from "./weight.ts";
+import { isLarge, isLargeRequestBody, isLargeWrite } from "./weight.ts";
 
 const part = (values: number): object => ({ items: new Array(values).fill(0) });
 
@@ -33,4 +33,13 @@ test.each([
   ["small parts", part(400), part(400), part(100), true, false],
 ])("whether a write with %s is large", (_, object, old, body, followsBody, expected) => {
   expect(isLargeWrite(object, old, body, followsBody)).toBe(expected);
+});
+
+test("a body that a caller has enlarged and sends again is large", () => {
+  const body = { items: [0] };
+  for (const expected of [false, true]) {
+    expect(isLargeRequestBody(body)).toBe(expected);
+    expect(isLargeWrite({}, undefined, body, true)).toBe(expected);
+    body.items = new Array(6000).fill(0);
+  }
 });

@@ -52,8 +52,8 @@ function weigh(value: unknown, budget: number, depth: number): number {
 }
 
 /**
- * The weights of frozen top-level members, such as a stored object's `spec`. A write weighs them
- * several times, and the next revisions share most. A WeakMap would slow every garbage collection.
+ * The weights of frozen top-level members, such as a stored object's `spec`, and of request bodies.
+ * A write needs each several times. A WeakMap would slow every garbage collection.
  */
 const knownWeights = new Map<object, number>();
 /** Bounds what `knownWeights` keeps alive. */
@@ -64,14 +64,17 @@ function weighFrozenMember(member: object, budget: number): number {
   const known = knownWeights.get(member);
   if (known !== undefined) return budget - known;
   const left = weigh(member, budget, 1);
-  if (left < 0) return left;
+  if (left >= 0) remember(member, budget - left);
+  return left;
+}
+
+function remember(value: object, weight: number): void {
   if (knownWeight > MAX_KNOWN_WEIGHT) {
     knownWeights.clear();
     knownWeight = 0;
   }
-  knownWeights.set(member, budget - left);
-  knownWeight += budget - left;
-  return left;
+  knownWeights.set(value, weight);
+  knownWeight += weight;
 }
 
 /** A value's weight, or Infinity if it is large. */
@@ -87,6 +90,17 @@ function weightOf(value: unknown): number {
  */
 export const isLarge = (value: unknown): boolean => weightOf(value) === Number.POSITIVE_INFINITY;
 
+/** Like `isLarge`, and keeps the weight for the request's `isLargeWrite`. */
+export function isLargeRequestBody(body: unknown): boolean {
+  const weight = weightOf(body);
+  if (weight === Number.POSITIVE_INFINITY) {
+    knownWeights.delete(body as object);
+    return true;
+  }
+  if (isObject(body)) remember(body, weight);
+  return false;
+}
+
 /** The defaults of a built-in kind make a body about this many times heavier, at most. */
 const MAX_DEFAULTS_FACTOR = 10;
 
@@ -101,7 +115,7 @@ export function isLargeWrite(
   followsBody: boolean,
 ): boolean {
   const oldWeight = weightOf(old);
-  const bodyWeight = weightOf(body);
+  const bodyWeight = knownWeights.get(body as object) ?? weightOf(body);
   if (oldWeight + bodyWeight === Number.POSITIVE_INFINITY) return true;
   const isSurelySmall =
     oldWeight + MAX_DEFAULTS_FACTOR * bodyWeight < LARGE_WEIGHT * thresholdFactor;

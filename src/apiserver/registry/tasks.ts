@@ -13,7 +13,7 @@ import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { checkResultSize } from "../offload/outcome.ts";
 import { taskThread } from "../offload/thread.ts";
-import { isLarge } from "../offload/weight.ts";
+import { isLarge, isLargeRequestBody } from "../offload/weight.ts";
 import { type Body, decodeBody, type RequestScope, unchangedSpec } from "./body.ts";
 import { validateWrite } from "./checks.ts";
 import { managedFieldsOf, serverSideApply } from "./managed.ts";
@@ -141,7 +141,7 @@ export const decode = (
   body: Body,
   equivalentVersions?: readonly string[],
 ): MutableObject | Promise<MutableObject> =>
-  runTask("decode", scope, { body, equivalentVersions }, isLarge(body.value));
+  runTask("decode", scope, { body, equivalentVersions }, isLargeRequestBody(body.value));
 
 /**
  * Like {@link decode}, for an update of the status. A caller in this process sends the cached object
@@ -175,7 +175,7 @@ export function patch(
     input.type === "json" &&
     Array.isArray(value) &&
     value.some((operation) => operation?.op === "copy");
-  const large = copies || isLarge(value) || isLarge(input.current);
+  const large = copies || isLargeRequestBody(value) || isLarge(input.current);
   return withConversions(resources, scope.info, (conversions) =>
     runTask("patch", scope, { ...input, conversions }, large),
   );
