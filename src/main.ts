@@ -4,7 +4,7 @@ import { isExecutable, ownBuild } from "./platform/program.ts";
 import {
   denoOptions,
   engineOptionsFor,
-  forgetHeapOptions,
+  finishRestart,
   restartWithEngineOptions,
 } from "./platform/runtime/engine-options.ts";
 import { deferJit } from "./platform/runtime/jit.ts";
@@ -23,7 +23,7 @@ if (ownBuild === "bytecode" && process.execPath.endsWith("/bun"))
 if (isExecutable) {
   const name = basename(process.env.KUBUN_CALLED ?? process.argv0);
   restartWithEngineOptions(engineOptionsFor(name, process.argv.slice(2), process.env));
-  forgetHeapOptions();
+  finishRestart();
 }
 
 if (isDeno) restartWithEngineOptions(denoOptions);

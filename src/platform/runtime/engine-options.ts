@@ -1,5 +1,6 @@
 // Options that a runtime reads from the environment when it starts.
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
 import { isDeno, runtime } from "./runtime.ts";
 
 /**
@@ -65,10 +66,21 @@ export function engineOptionsFor(
   return HOLDS_OBJECTS.test(command) || HOLDS_OBJECTS.test(name) ? heapOptions : {};
 }
 
-/** Keeps `heapOptions` from the programs that this process starts, which may be any Bun. */
-export function forgetHeapOptions(): void {
+/**
+ * Undoes the side effects of a start with `heapOptions`. The programs that this process starts, which
+ * may be any Bun, do not get them.
+ */
+export function finishRestart(): void {
   for (const [name, value] of Object.entries(heapOptions))
     if (process.env[name] === value) delete process.env[name];
+  // A restart has replaced the name of a link, which `pgrep etcd` looks for.
+  const name = basename(process.argv0);
+  if (process.platform !== "linux" || !HOLDS_OBJECTS.test(name)) return;
+  try {
+    writeFileSync("/proc/self/comm", name);
+  } catch {
+    // A sandbox may have no writable /proc.
+  }
 }
 
 /** Deno's own flags, such as its permissions, are not in `process.argv`. */
