@@ -3,6 +3,7 @@ import { UsageError } from "../api/options/usage-error.ts";
 import { joinHostPort } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
+import type { OnWarning } from "../client/server-warnings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { ComponentGroup, type Member } from "../platform/component-group.ts";
@@ -24,7 +25,7 @@ import { SystemObjects } from "./own-objects.ts";
 import { createServerComponents, type ServerComponents } from "./parts.ts";
 import { identityOf } from "./post-start/identity.ts";
 import type { Resources } from "./registry/registry.ts";
-import { withPluralName } from "./registry/resource-names.ts";
+import { whyUnknown, withPluralName } from "./registry/resource-names.ts";
 import { EndpointLeases } from "./services/endpoint-leases.ts";
 import { SecureServing } from "./serving.ts";
 import { Codec } from "./storage/codec.ts";
@@ -75,9 +76,11 @@ export class ApiServer implements Component {
       () => this.#notReadyReason,
       () => this.#hasStarted,
     );
-    if (options.testing)
-      options.testing.faults.withPluralName = (text) =>
-        withPluralName(this.#components.registry.resources, text);
+    if (options.testing) {
+      const { resources } = this.#components.registry;
+      options.testing.faults.withPluralName = (text) => withPluralName(resources, text);
+      options.testing.faults.whyUnknown = (text) => whyUnknown(resources, text);
+    }
     this.#serving = new SecureServing(options, this.#components, health, () =>
       this.transport(loopbackUser),
     );
@@ -289,7 +292,7 @@ export class ApiServer implements Component {
   }
 
   /** Returns an in-process transport that acts as this user. */
-  transport(user: UserInfo): ApiTransport {
+  transport(user: UserInfo, onWarning?: OnWarning): ApiTransport {
     const { resources } = this.#components.registry;
     const raw = async (path: string): Promise<unknown> => {
       const [, group, version] = /^\/apis\/([^/]+)\/([^/?]+)/.exec(path) ?? [];
@@ -306,7 +309,7 @@ export class ApiServer implements Component {
     const aggregatedTransport = () => {
       httpTransport ??= new HttpTransport(
         { server: "http://apiserver" },
-        { bigInts: true, fetch: (url, init) => this.fetchAs(user, url, init) },
+        { bigInts: true, onWarning, fetch: (url, init) => this.fetchAs(user, url, init) },
       );
       return httpTransport;
     };
@@ -318,6 +321,7 @@ export class ApiServer implements Component {
         subresource === "log" || remoteServiceOf(resources, group, version)
           ? aggregatedTransport()
           : undefined,
+      onWarning,
     );
   }
 

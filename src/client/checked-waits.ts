@@ -11,6 +11,7 @@ import {
 } from "./check-arguments.ts";
 import { type Client, checkClient, collectionOf } from "./client.ts";
 import { readLimits } from "./limits.ts";
+import { warnOfMistakenName } from "./mistaken-name.ts";
 import type { KindOrCollection, ObjectOf, Stored } from "./object-types.ts";
 import type { Collection } from "./resources.ts";
 import { editable } from "./results.ts";
@@ -171,11 +172,10 @@ export async function waitForDeletion(
   checkClient("waitForDeletion", client);
   const of = collectionOf<Collection>(kind);
   const awaited = checkWaitForDeletion(of, name, options);
-  await waits.waitForDeletion(
-    reconnecting(client.transport),
-    of,
-    awaited,
-    withClientDefaults(client, of, options),
-    POLL_INTERVAL,
-  );
+  const { transport } = client;
+  const full = withClientDefaults(client, of, options);
+  if (await waits.waitForDeletion(reconnecting(transport), of, awaited, full, POLL_INTERVAL))
+    return;
+  const given = awaited.namespace || options?.namespace;
+  await warnOfMistakenName(transport, of, awaited.name, given || full.namespace, Boolean(given));
 }

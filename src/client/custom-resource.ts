@@ -13,6 +13,7 @@ import { checkArgument, checkOptions, type OptionRules } from "./check-arguments
 import { type Collection, collection } from "./resources.ts";
 import { libraryOptionsOf } from "./schema-libraries.ts";
 import type { JsonSchema } from "./schema-values.ts";
+import { specSchemas } from "./spec-check.ts";
 import { structuralSchema } from "./structural-schema.ts";
 
 type ToJsonSchema = (options: { target: "draft-2020-12" }) => JsonSchema;
@@ -172,5 +173,6 @@ export function customResource<Spec, Status = unknown>(
       ],
     },
   };
+  specSchemas.set(crd, options.spec);
   return { ...collection<CustomObject<Spec, Status>>(group, version, plural, kind, scope), crd };
 }

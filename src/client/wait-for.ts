@@ -211,14 +211,17 @@ export interface Lister extends Pick<ApiTransport, "list"> {
   listFailure?(): Error | undefined;
 }
 
-/** Resolves once the object does not exist. Throws an Error with its finalizers after the timeout. */
+/**
+ * Resolves once the object does not exist, with whether it is known to have existed.
+ * @throws Error with its finalizers after the timeout
+ */
 export async function waitForDeletion(
   transport: Lister,
   of: Collection,
   awaited: ObjectIdentity,
   { namespace = of.namespaced ? "default" : undefined, timeout = 30_000, signal }: WaitOptions = {},
   interval = 10,
-): Promise<void> {
+): Promise<boolean> {
   let { uid } = awaited;
   let last: KubeObject | undefined;
   const isDeleted = async (): Promise<boolean> => {
@@ -232,7 +235,7 @@ export async function waitForDeletion(
     // A StatefulSet's pod is replaced at once, under the same name.
     return !last || last.metadata.uid !== uid;
   };
-  if (await pollUntil(isDeleted, { interval, timeout, signal })) return;
+  if (await pollUntil(isDeleted, { interval, timeout, signal })) return Boolean(uid);
   signal?.throwIfAborted();
   const { deletionTimestamp, finalizers = [] } = last!.metadata;
   const failure = transport.listFailure?.();

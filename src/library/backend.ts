@@ -2,6 +2,7 @@
 // Options, arguments and results may cross a process boundary, so they are JSON values.
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
+import type { OnWarning } from "../client/server-warnings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Stage } from "../simulation/mod.ts";
 import type { SpecOptions } from "./spec.ts";
@@ -39,6 +40,8 @@ export interface ClusterOptions extends SpecOptions {
 /** The part of a backend that needs no operating system. */
 export interface BaseBackend<Clone = unknown> {
   readonly clock: OffsetClock;
+  /** Gets the server's warnings in the process that runs it. By default, it prints them. */
+  onWarning?: OnWarning;
   /** Returns a transport that is authenticated as the given user and groups. */
   transport(user: string, ...groups: string[]): ApiTransport;
   addFault(rule: FaultRule): Promise<InjectedFault>;

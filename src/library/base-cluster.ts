@@ -9,6 +9,7 @@ import { checkWait, checkWaitForDeletion } from "../client/checked-waits.ts";
 import { Client, collectionOf } from "../client/client.ts";
 import { ClientEnvironment } from "../client/environment.ts";
 import type { Manifests } from "../client/manifests.ts";
+import { warnOfMistakenName } from "../client/mistaken-name.ts";
 import type { KindOrCollection, ObjectOf, Stored } from "../client/object-types.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { Collection } from "../client/resources.ts";
@@ -138,7 +139,12 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   ): Promise<void> {
     const of = collectionOf<Collection>(kind);
     const awaited = checkWaitForDeletion(of, name, options);
-    await waitForDeletion(this.client.transport, of, awaited, options);
+    if (await waitForDeletion(this.client.transport, of, awaited, options)) return;
+    // As a component, so that the search uses up no fault.
+    const api = this.backend.transport("system:kubun:wait-for", "system:masters");
+    const given = awaited.namespace || options?.namespace;
+    const namespace = of.namespaced ? given || "default" : undefined;
+    await warnOfMistakenName(api, of, awaited.name, namespace, Boolean(given));
   }
 
   /**

@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { deepFreeze } from "../api/equal.ts";
+import { printWarning } from "../client/server-warnings.ts";
 import { libraryDirectory, noAutoloadFlags, sourceFile } from "../platform/program.ts";
 import {
   type Call,
@@ -92,7 +93,8 @@ export class Connection {
 
   #receive(reply: Reply): void {
     const pending = this.#pending.get(reply.id);
-    if ("opened" in reply || "event" in reply)
+    if ("warning" in reply) printWarning(reply.warning);
+    else if ("opened" in reply || "event" in reply)
       pending?.progress?.(reply, (isPaused) =>
         this.#child.stdin.write(encode({ id: reply.id, isPaused })),
       );

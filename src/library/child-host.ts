@@ -63,6 +63,7 @@ async function check(id: number, request: CheckRequest): Promise<unknown> {
 
 /** A new cluster gets the ID of the request that made it. */
 function register(id: number, backend: Backend): number {
+  backend.onWarning = (warning) => send({ id, warning });
   clusters.set(id, backend);
   return id;
 }

@@ -23,7 +23,12 @@ export interface Request {
 
 /** The intermediate messages that a watch or a log sends before its final reply. */
 export type Progress = { opened: true } | { event: WatchEvent | string };
-export type Reply = { id: number } & (Progress | { value: unknown } | { error: EncodedError });
+export type Reply = { id: number } & (
+  | Progress
+  | { value: unknown }
+  | { error: EncodedError }
+  | { warning: string }
+);
 
 export interface EncodedError {
   name: string;

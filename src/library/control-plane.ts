@@ -31,7 +31,8 @@ import type { MemoryStore } from "../store/memory.ts";
 
 const DAY = 86_400_000;
 
-export interface ControlPlane extends Pick<RunningControlPlane, "api" | "transport"> {
+export interface ControlPlane
+  extends Pick<RunningControlPlane, "api" | "transport" | "programTransport"> {
   readonly ca: KeyPair;
   readonly faults: FaultInjector;
   /**
@@ -85,7 +86,7 @@ export async function startControlPlane(
     serviceAccountIssuer: "https://kubernetes.default.svc",
     useServiceAccountCredentials: true,
   };
-  const { api, transport } = await group.rollBackOnError(() =>
+  const { api, transport, programTransport } = await group.rollBackOnError(() =>
     controlPlane(spec, pki, store.client(), options),
   );
   return {
@@ -93,6 +94,7 @@ export async function startControlPlane(
     ca: pki.ca,
     faults,
     transport,
+    programTransport,
     stop: () => group.stop(),
     async serve(current) {
       const serving = { current, onRenewed() {} };

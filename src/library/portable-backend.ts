@@ -5,6 +5,7 @@ import { type FaultTarget, nameInBody, needsHistory } from "../apiserver/faults/
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import { builtin } from "../client/resources.ts";
+import { type OnWarning, printWarning } from "../client/server-warnings.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import { waitFor } from "../client/wait-for.ts";
 import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
@@ -58,6 +59,7 @@ export function checkNodeOptions({
 
 export abstract class PortableBackend implements BaseBackend {
   readonly clock: OffsetClock;
+  onWarning: OnWarning = printWarning;
   readonly #options: StartOptions;
   /** Set by `start`. */
   protected controlPlane!: ControlPlane;
@@ -113,7 +115,8 @@ export abstract class PortableBackend implements BaseBackend {
       verb: verb.toLowerCase(),
       needsHistory: needsHistory(verb, options),
     });
-    const transport = intercept(this.controlPlane.transport(user, ...groups), {
+    const direct = this.controlPlane.programTransport(user, groups, this.onWarning);
+    const transport = intercept(direct, {
       before: (...request) => faults.admit(requestOf(...request)),
       after: (...request) => faults.afterWrite(requestOf(...request)),
       interceptWatch: (target, options, next, end) =>
@@ -123,7 +126,10 @@ export abstract class PortableBackend implements BaseBackend {
   }
 
   async addFault(rule: FaultRule): Promise<InjectedFault> {
-    return this.controlPlane.faults.add(rule);
+    const { faults } = this.controlPlane;
+    const fault = faults.add(rule);
+    for (const warning of faults.warningsOf(fault.rule)) this.onWarning(warning);
+    return fault;
   }
 
   async listFaults(): Promise<InjectedFault[]> {

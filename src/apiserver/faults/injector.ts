@@ -65,6 +65,8 @@ function shouldInject(fault: ActiveFault, request: FaultTarget): boolean {
 export class FaultInjector {
   /** The API server sets this, so that rules can name resources as kubectl does. */
   withPluralName = (resource: string): string => resource;
+  /** The API server sets this too. It describes a resource that the cluster lacks. */
+  whyUnknown = (_resource: string): string | undefined => undefined;
   readonly #faults = new Map<number, ActiveFault>();
   readonly #watches = new Set<OpenWatch>();
   readonly #clock: Clock;
@@ -97,6 +99,12 @@ export class FaultInjector {
     if (matchingWatches.length > 0) fault.hits++;
     for (const watch of matchingWatches) this.#applyToWatch(fault, watch);
     return snapshot(fault);
+  }
+
+  /** An unknown resource is no error, because its CRD may come later. */
+  warningsOf({ resources = [] }: FaultRule): string[] {
+    const reasons = resources.flatMap((resource) => this.whyUnknown(resource) ?? []);
+    return reasons.map((reason) => `the fault may never apply, because ${reason}`);
   }
 
   list(): InjectedFault[] {

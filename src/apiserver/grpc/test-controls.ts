@@ -60,7 +60,8 @@ export function testControlServices(
       async add(rule, context) {
         const { faults } = await authorize(context, "POST", "faults");
         try {
-          return messageOf(faults.add(ruleOfMessage(rule)));
+          const fault = faults.add(ruleOfMessage(rule));
+          return { ...messageOf(fault), warnings: faults.warningsOf(fault.rule) };
         } catch (error) {
           throw error instanceof RangeError ? invalidArgument(error.message) : error;
         }

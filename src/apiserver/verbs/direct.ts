@@ -5,6 +5,7 @@ import { apiVersion, type KubeList, type KubeObject } from "../../api/object.ts"
 import { gone, StatusError, serviceUnavailable } from "../../api/status.ts";
 import { isHeartbeat } from "../../client/heartbeat.ts";
 import { logTarget } from "../../client/path.ts";
+import type { OnWarning } from "../../client/server-warnings.ts";
 import type {
   ApiTransport,
   DeleteOptions,
@@ -30,14 +31,20 @@ export class DirectTransport implements ApiTransport {
   readonly #manager: string;
   readonly #aggregatedTransport: (target: Target) => ApiTransport | undefined;
   readonly #raw: (path: string, user: UserInfo) => Promise<unknown>;
+  readonly #onWarning: OnWarning | undefined;
 
-  /** @param aggregatedTransport returns the transport for an aggregated API or a pod's log */
+  /**
+   * @param aggregatedTransport returns the transport for an aggregated API or a pod's log
+   * @param onWarning without it, as for the components, no warnings are computed
+   */
   constructor(
     api: Api,
     user: UserInfo,
     raw: (path: string, user: UserInfo) => Promise<unknown>,
     aggregatedTransport: (target: Target) => ApiTransport | undefined = () => undefined,
+    onWarning?: OnWarning,
   ) {
+    this.#onWarning = onWarning;
     this.#aggregatedTransport = aggregatedTransport;
     this.#api = api;
     this.#user = user;
@@ -53,11 +60,13 @@ export class DirectTransport implements ApiTransport {
     // Writes would still reach etcd, and watches would open on a cache that no longer changes.
     if (this.#api.registry.storage.isStopped)
       throw serviceUnavailable("the API server has stopped");
-    const { fieldManager = this.#manager, fieldValidation = "Ignore", dryRun, force } = options;
+    const warn = this.#onWarning;
+    const { fieldManager = this.#manager, dryRun, force } = options;
     return {
       user: this.#user,
       fieldManager,
-      fieldValidation,
+      fieldValidation: options.fieldValidation ?? (warn ? "Warn" : "Ignore"),
+      ...(warn ? { warn } : {}),
       ...(dryRun ? { dryRun } : {}),
       ...(force ? { force } : {}),
     };

@@ -10,6 +10,7 @@ import { missingApiOf, qualifiedResource } from "../failed-requests.ts";
 import { type Informer, InformerFactory } from "../informer.ts";
 import type { Stored } from "../object-types.ts";
 import { type Collection, keyOf } from "../resources.ts";
+import { warnOfRefusedSpec } from "../spec-check.ts";
 import { type LoopOptions, type Outcome, type QueueMetrics, WorkQueue } from "../workqueue.ts";
 import {
   type CacheLimits,
@@ -229,8 +230,13 @@ class Controller<T extends KubeObject> {
   #watch(): void {
     const { of, owns = [], watches = [] } = this.#operator;
     this.#objects.on({
-      add: (object) => this.#queue.add(keyOf(object)),
+      add: (object) => {
+        void warnOfRefusedSpec(of, object);
+        this.#queue.add(keyOf(object));
+      },
       update: (before, after) => {
+        if (before.metadata.generation !== after.metadata.generation)
+          void warnOfRefusedSpec(of, after);
         if (this.#isRelevant(before, after)) this.#queue.add(keyOf(after));
       },
       delete: (object) => {

@@ -5,6 +5,7 @@
 import { familyOf } from "../../api/rules/ip.ts";
 import type { ApiServer, ApiServerOptions, Explainers } from "../../apiserver/mod.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
+import type { OnWarning } from "../../client/server-warnings.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { explainersFor } from "../../components/apiserver/explainers.ts";
 import { openApiServer } from "../../components/apiserver/open.ts";
@@ -93,6 +94,8 @@ export interface RunningControlPlane {
   api: ApiServer;
   /** Returns an in-process transport that acts as this user. */
   transport(user: string, ...groups: string[]): ApiTransport;
+  /** Like `transport`, for a user's program, which gets the server's warnings. */
+  programTransport(user: string, groups: readonly string[], onWarning: OnWarning): ApiTransport;
   /**
    * Enables leader election on a control plane that started without it. The controllers and the
    * scheduler then run only as leaders.
@@ -119,10 +122,11 @@ export async function controlPlane(
   // An API server with its own flags may use authorization modes that grant the controllers
   // nothing.
   const commonGroups = [...(options.apiServer ? ["system:masters"] : []), "system:authenticated"];
-  const transport = (name: string, ...groups: string[]): ApiTransport => {
-    const direct = api.transport({ name, groups: [...groups, ...commonGroups] });
+  const programTransport = (name: string, groups: readonly string[], onWarning?: OnWarning) => {
+    const direct = api.transport({ name, groups: [...groups, ...commonGroups] }, onWarning);
     return options.wrapTransport?.(direct) ?? direct;
   };
+  const transport = (name: string, ...groups: string[]) => programTransport(name, groups);
   const [controllers, scheduler] = await Promise.all([
     controllersOf(spec, pki, transport, options),
     options.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, options),
@@ -157,7 +161,7 @@ export async function controlPlane(
   }
   const enableLeaderElection = async (identity: string) =>
     void (await Promise.all(elected.map((c) => c.enableLeaderElection(identity))));
-  return { api, transport, enableLeaderElection };
+  return { api, transport, programTransport, enableLeaderElection };
 }
 
 /** Describes the cluster for the web console. A library cluster has no ID and no data directory. */

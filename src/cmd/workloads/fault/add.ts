@@ -104,7 +104,8 @@ export default command({
       every: o.every > 1 ? o.every : 0,
       nth: o.nth,
     };
-    const { id } = await withTestServices(o, ({ faults }) => faults.add(rule));
+    const { id, warnings } = await withTestServices(o, ({ faults }) => faults.add(rule));
+    for (const warning of warnings) process.stderr.write(`Warning: ${warning}\n`);
     process.stdout.write(`${id}\n`);
   },
 });
