@@ -12,6 +12,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { copyBytes } from "../platform/bytes.ts";
+import { connect, createClient } from "../rpc/client.ts";
+import { Maintenance } from "../rpc/gen/etcd/rpc_pb.ts";
 import { lacks } from "../testing/needs.ts";
 import { eventually } from "../testing/until.ts";
 import { Store } from "./mod.ts";
@@ -24,7 +27,11 @@ const VALUE_BYTES = 200_000;
 class Fixture implements AsyncDisposable {
   readonly dataDir = mkdtempSync(join(tmpdir(), "kubun-scratch-"));
   readonly values = new Map<number, Uint8Array>();
-  readonly store = new Store({ dataDir: this.dataDir, unsafeNoFsync: true });
+  readonly store = new Store({
+    dataDir: this.dataDir,
+    unsafeNoFsync: true,
+    listen: [{ host: "127.0.0.1", port: 0 }],
+  });
   readonly client = this.store.client();
 
   async write(count: number, length: number = VALUE_BYTES): Promise<void> {
@@ -122,6 +129,25 @@ describe.skipIf(lacks(["Linux", process.platform === "linux"]))("a member's scra
     await fixture.store.member.snapshot();
     await fixture.store.reopen(() => {});
     expect(await fixture.wrongRevisions()).toEqual([]);
+  });
+
+  test("keeps the revisions that a backup is sending past their compaction, and then frees them", async () => {
+    await using fixture = new Fixture();
+    await fixture.store.start();
+    await fixture.write(150);
+    await fixture.untilSpilled();
+    using channel = connect({
+      host: "127.0.0.1",
+      port: Number(new URL(fixture.store.address!).port),
+    });
+    const blobs: Uint8Array[] = [];
+    for await (const { blob } of createClient(Maintenance, channel).snapshot({})) {
+      if (blobs.push(copyBytes(blob)) > 1) continue;
+      await fixture.client.compact(fixture.store.member.state.mvcc.revision, { physical: true });
+    }
+    const backup = Buffer.concat(blobs);
+    expect(backup.includes(Buffer.from([...fixture.values.values()][120]!))).toBe(true);
+    await eventually(() => expect(statSync(fixture.scratchFile!).size).toBe(0));
   });
 
   test("leaves the last free space of a disk to the WAL", async () => {

@@ -203,11 +203,14 @@ export class EncryptedStore implements TransformingStore {
     });
     return this.#store.watch(key, options, {
       created: (revision) => inOrder(undefined, () => handler.created?.(revision)),
-      events: (events, revision) =>
-        inOrder(
-          this.#fetchKeys(events.flatMap(({ kv, prevKv }) => (prevKv ? [kv, prevKv] : [kv]))),
-          () => handler.events(events.map(open), revision),
-        ),
+      events: (events, revision) => {
+        const wait = this.#fetchKeys(
+          events.flatMap(({ kv, prevKv }) => (prevKv ? [kv, prevKv] : [kv])),
+        );
+        // An in-process store reads a value on demand, which fails once it is compacted.
+        const kept = before || wait ? events.map(withOwnValues) : events;
+        inOrder(wait, () => handler.events(kept.map(open), revision));
+      },
       progress: (revision) => inOrder(undefined, () => handler.progress?.(revision)),
       closed: (reason) => inOrder(undefined, () => handler.closed(reason)),
     });
@@ -221,3 +224,9 @@ export class EncryptedStore implements TransformingStore {
   space: StoreClient["space"] = async () => this.#store.space?.();
   close: StoreClient["close"] = () => this.#store.close();
 }
+
+const withOwnValues = ({ type, kv, prevKv }: WatchEvent): WatchEvent => ({
+  type,
+  kv: withValue(kv, kv.value),
+  ...(prevKv && { prevKv: withValue(prevKv, prevKv.value) }),
+});

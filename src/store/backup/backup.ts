@@ -8,7 +8,8 @@ import { Refused } from "../mvcc/errors.ts";
 import { type BackendState, bucketsOf, type MemberRecord } from "./content.ts";
 
 /**
- * Returns the member's applied state.
+ * Returns the member's applied state. Its values are read later, so a caller that lets a compaction
+ * run meanwhile needs the compressor's `hold`.
  *
  * @param self used if the state machine has no membership
  */
@@ -41,7 +42,7 @@ export async function collectBackendState(
   return { ...content, versions };
 }
 
-/** The backend file of a member's state. */
+/** The backend file of a member's state. See `collectBackendState`. */
 export async function backupOf(member: Member, self: MemberRecord): Promise<BoltFile> {
   return await runCooperatively(layOutBoltFile(bucketsOf(await collectBackendState(member, self))));
 }

@@ -154,6 +154,11 @@ export class ValueCompressor {
     return true;
   }
 
+  /** Keeps all versions readable until the result is disposed, also those that are pruned. */
+  hold(): Disposable | undefined {
+    return this.#spilled?.hold();
+  }
+
   get #hasWork(): boolean {
     return (
       this.#current.hasBlock ||

@@ -23,6 +23,9 @@ export class SpilledBlocks {
   /** The blocks that stay in the heap until a write succeeds again. */
   readonly #unwritten = new Set<Block<Version>>();
   #isFailing = false;
+  #readers = 0;
+  /** The blocks that were deleted while there were readers. */
+  readonly #deferred: Block<Version>[] = [];
 
   constructor(disk: Disk) {
     this.#disk = disk;
@@ -65,8 +68,19 @@ export class SpilledBlocks {
     this.#unwritten.delete(block);
     const extent = this.#extents.get(block);
     if (!extent) return;
+    if (this.#readers > 0) return void this.#deferred.push(block);
     this.#extents.delete(block);
     this.#space.free(extent);
+  }
+
+  /** Keeps deleted blocks readable until the result is disposed. */
+  hold(): Disposable {
+    this.#readers++;
+    return {
+      [Symbol.dispose]: () => {
+        if (--this.#readers === 0) for (const block of this.#deferred.splice(0)) this.delete(block);
+      },
+    };
   }
 
   /** Moves every readable block back to the heap, and returns the others. */
@@ -83,6 +97,7 @@ export class SpilledBlocks {
   }
 
   close(): void {
+    this.#extents.clear();
     this.#space.close();
   }
 }

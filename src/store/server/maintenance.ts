@@ -89,6 +89,7 @@ export function maintenanceService(context: ServerContext) {
         const { bucketsOf } = await import("../backup/content.ts");
         const { backendHash } = await import("../backend/hash.ts");
         const { metrics } = member;
+        using _values = member.state.mvcc.compressor?.hold();
         const hash = await metrics.timed(metrics.hash, async () =>
           runCooperatively(
             backendHash(bucketsOf(await collectBackendState(member, localMemberOf(context)))),

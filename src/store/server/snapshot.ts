@@ -45,6 +45,7 @@ async function send(
 ): Promise<void> {
   // Loaded on first use.
   const { backupOf } = await import("../backup/backup.ts");
+  using _values = context.member.state.mvcc.compressor?.hold();
   const file = await backupOf(context.member, localMemberOf(context));
   const hash = createHash("sha256");
   const message = new MessageBuffer();
