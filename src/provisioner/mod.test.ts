@@ -45,6 +45,7 @@ let api: MemoryApi;
 let provisioner: Provisioner;
 let ownType: VolumeType;
 let setQuota: Mock<typeof projectQuota.setDirectoryQuota>;
+let readQuota: Mock<typeof projectQuota.directoryQuota>;
 /** The logged failures. A test removes those that it expects. */
 let errors: unknown[];
 
@@ -54,6 +55,7 @@ beforeEach(async () => {
   otherRoot = join(dir, "local-path");
   errors = [];
   setQuota = spyOn(projectQuota, "setDirectoryQuota").mockReturnValue(undefined);
+  readQuota = spyOn(projectQuota, "directoryQuota").mockReturnValue(undefined);
   api = new MemoryApi();
   await api.create(nodes, node);
   await api.create(storageClasses, storageClass);
@@ -61,6 +63,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await provisioner.stop();
   setQuota.mockRestore();
+  readQuota.mockRestore();
   rmSync(dir, { recursive: true, force: true });
   expect(errors).toEqual([]);
 });
@@ -606,3 +609,29 @@ test.each(["persistentvolumes", "events"])(
     expect(watches.mock.calls.map(([, , signal]) => signal.aborted)).toEqual([true, true]);
   },
 );
+
+/** Starts with a volume that has no quota, on a disk with quotas. */
+async function startWithCopy(used: number): Promise<{ path: string; project: number }> {
+  let project = 0;
+  readQuota.mockImplementation(() => ({ project, limit: 0, used }));
+  using _ = spyOn(projectQuota, "assignTreeToProject").mockImplementation(async (_path, id) => {
+    project = id;
+  });
+  const path = await createVolume("Bound");
+  await start();
+  await untilTrue(() => project !== 0);
+  await settle();
+  return { path, project };
+}
+
+test("a restored volume gets a quota that it does not share with its original", async () => {
+  const { path, project } = await startWithCopy(GIB / 2);
+  expect(project).not.toBe(quotaProjectId("pvc-1"));
+  expect(setQuota).toHaveBeenCalledWith(path, project, GIB);
+});
+
+test("a restored volume that is already larger than its size gets an event, and no quota", async () => {
+  await startWithCopy(2 * GIB);
+  expect(setQuota).not.toHaveBeenCalled();
+  expect(eventsOf("data")[0]).toEndWith("it already holds more; expand the PVC");
+});

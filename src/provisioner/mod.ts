@@ -43,6 +43,7 @@ import {
   unsupportedReason,
   volumeFor,
 } from "./core.ts";
+import { adoptVolume, projectOfVolume } from "./quota.ts";
 import {
   localPathVolumes,
   localVolumes,
@@ -184,7 +185,8 @@ export class Provisioner implements Component {
       if (!pool) return;
       if (shouldDelete(volume)) return this.#delete(pool, volume);
       if (keepsData(volume)) await this.#removeFinalizer(volume);
-      return this.#annotatePath(pool, volume);
+      await this.#annotatePath(pool, volume);
+      return this.#adopt(pool, volume);
     }
     const claim = this.#informers
       .for(persistentVolumeClaims)
@@ -247,6 +249,7 @@ export class Provisioner implements Component {
       pool,
       volumeName(claim),
       claim.spec.resources?.requests?.storage ?? "0",
+      quotaProjectId(volumeName(claim)),
     );
     try {
       await transport.create(
@@ -263,20 +266,36 @@ export class Provisioner implements Component {
       "ProvisioningSucceeded",
       `Successfully provisioned volume ${volumeName(claim)}`,
     );
-    if (noQuotaReason !== undefined)
-      this.#events.event(
-        ref,
-        "Normal",
-        "SizeNotEnforced",
-        `The volume's size is not enforced, so it can fill the disk: ${noQuotaReason}`,
-      );
+    if (noQuotaReason !== undefined) this.#reportNoQuota(ref, noQuotaReason);
+  }
+
+  #reportNoQuota(claim: core.ObjectReference, reason: string): void {
+    this.#events.event(
+      claim,
+      "Normal",
+      "SizeNotEnforced",
+      `The volume's size is not enforced, so it can fill the disk: ${reason}`,
+    );
+  }
+
+  /** Sets the quota of a volume that was restored or cloned. */
+  async #adopt(pool: Pool, { metadata, spec }: core.PersistentVolume): Promise<void> {
+    if (!pool.type.ownsRoot) return;
+    const path = pathIn(pool, metadata.name!);
+    await checkMountResponsive(path);
+    const bytes = toBytes(spec.capacity?.storage ?? "0");
+    const reason = await adoptVolume(path, metadata.name!, bytes).catch(
+      ({ message }: Error) => message,
+    );
+    if (reason !== undefined && spec.claimRef) this.#reportNoQuota(spec.claimRef, reason);
   }
 
   /** Sets the volume's disk quota. Returns the reason if that is not possible. */
-  #setQuota(pool: Pool, volume: string, size: string): string | undefined {
+  #setQuota(pool: Pool, volume: string, size: string, project?: number): string | undefined {
     if (!pool.type.ownsRoot) return undefined;
+    const path = pathIn(pool, volume);
     try {
-      return setDirectoryQuota(pathIn(pool, volume), quotaProjectId(volume), toBytes(size));
+      return setDirectoryQuota(path, project ?? projectOfVolume(path, volume), toBytes(size));
     } catch (error) {
       this.#log.warn("Failed to set the volume's disk quota", { volume, err: error });
       return error instanceof Error ? error.message : String(error);
@@ -354,7 +373,10 @@ export class Provisioner implements Component {
     if (!pool) return;
     const { transport } = this.#options;
     const size = expandedSize(claim, volume);
-    if (size !== undefined) this.#setQuota(pool, volume.metadata.name!, size);
+    if (size !== undefined) {
+      await this.#adopt(pool, volume);
+      this.#setQuota(pool, volume.metadata.name!, size);
+    }
     const patch = (storage: string) => ({ capacity: { storage } });
     if (size !== undefined)
       await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", {

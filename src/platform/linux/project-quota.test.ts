@@ -1,9 +1,10 @@
 // @needs linux
 import { expect, test } from "bun:test";
-import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setDirectoryQuota } from "./project-quota.ts";
+import { lacks } from "../../testing/needs.ts";
+import { assignTreeToProject, directoryQuota, setDirectoryQuota } from "./project-quota.ts";
 
 test("a directory's limit is enforced, or the reason why not is returned", () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-quota-"));
@@ -30,3 +31,19 @@ test("a directory's limit is enforced, or the reason why not is returned", () =>
     rmSync(dir, { recursive: true, force: true });
   }
 });
+
+test.skipIf(lacks(["a disk with project quotas", directoryQuota(tmpdir()) !== undefined]))(
+  "existing files count for a project, but not those behind a link",
+  async () => {
+    const dir = mkdtempSync(join(tmpdir(), "kubun-quota-"));
+    using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
+    const project = 0x5100_0000 + process.pid;
+    for (const name of ["volume/below", "other"]) mkdirSync(join(dir, name), { recursive: true });
+    writeFileSync(join(dir, "volume/below/rows"), Buffer.alloc(1 << 20), { flush: true });
+    symlinkSync("../other", join(dir, "volume/link"));
+    await assignTreeToProject(join(dir, "volume"), project);
+    expect(directoryQuota(join(dir, "volume/below"))!.project).toBe(project);
+    expect(directoryQuota(join(dir, "volume"))!.used).toBeGreaterThanOrEqual(1 << 20);
+    expect(directoryQuota(join(dir, "other"))!.project).not.toBe(project);
+  },
+);
