@@ -176,3 +176,30 @@ test("a VolumeAttributesClass is stored as v1, which earlier releases read", asy
   const { kvs } = await store.range(Buffer.from("/registry/volumeattributesclasses/a"));
   expect(Buffer.from(kvs[0]!.value).toString()).toMatch(/storage\.k8s\.io\/v1\b/);
 });
+
+test("1.33 stores beta kinds in versions that kube-apiserver 1.33 reads", async () => {
+  const store = new MemoryStore();
+  await using s = await startApiServer({
+    store,
+    runtimeConfig,
+    kubernetesVersion: "1.33",
+    featureGates: { DynamicResourceAllocation: true, VolumeAttributesClass: true },
+  });
+  const storedVersion = async (key: string): Promise<string | undefined> => {
+    const { kvs } = await store.range(Buffer.from(`/registry/${key}`));
+    return /\.k8s\.io\/(v1\w*)/.exec(Buffer.from(kvs[0]!.value).toString())?.[1];
+  };
+  const body = { metadata: { name: "a" }, driverName: "d", parameters: { a: "a" } };
+  await s.call("POST", "/apis/storage.k8s.io/v1beta1/volumeattributesclasses", body);
+  expect(await storedVersion("volumeattributesclasses/a")).toBe("v1beta1");
+  const created = (await s.call("POST", claims("v1beta1"), betaClaim)).body;
+  expect(await storedVersion("resourceclaims/default/a")).toBe("v1beta2");
+  expect((await s.call("PUT", `${claims("v1beta1")}/a`, created)).body).toEqual(created);
+  await s.call(
+    "PATCH",
+    `${claims("v1beta1")}/a`,
+    { metadata: { labels: { a: "b" } } },
+    types.merge,
+  );
+  expect(await storedVersion("resourceclaims/default/a")).toBe("v1beta2");
+});

@@ -86,6 +86,8 @@ export interface Strategy<T = ApiObject> {
    * Converts to and from the storage version. Set only if this served version has different fields.
    */
   readonly conversion?: Conversion<T, KubeObject>;
+  /** The apiVersion in the store, if it differs from that of the result of `conversion`. */
+  readonly storedApiVersion?: string;
   readonly versions?: VersionConverter;
   /** The versions that clients cannot use, but that admission rules can still name. */
   unservedVersions?(): readonly Pick<Resource, "info" | "strategy">[];

@@ -5,6 +5,7 @@ import type { Node } from "../../api/gen/core/v1.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
 import { type Kind, kindForVersion, storageVersionOf } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { HttpClient } from "../../platform/http/client.ts";
 import { logger } from "../../platform/log.ts";
 import {
@@ -32,6 +33,16 @@ const hasIdenticalVersion = (kind: Kind): boolean =>
       !k.storedAs &&
       !kind.storedAs,
   );
+
+function storageStrategy(kind: Kind, version: KubernetesVersion): Strategy {
+  // kube-apiserver 1.33 cannot read v1 of a kind that it has only as a beta.
+  const asV1 = kind.storedAsV1 && !(kind.earlyGate && version === "1.33");
+  const stored = asV1 ? "v1" : storageVersionOf(kind, version);
+  if (hasIdenticalVersion(kind)) return { versions: identicalVersions(kind, stored) };
+  return kind.storedAs && hasIdenticalVersion(kind.storedAs)
+    ? { storedApiVersion: `${kind.group}/${stored}` }
+    : {};
+}
 
 const indexesOf = ({ fields, indexes }: Kind): Record<string, IndexFunc> =>
   Object.fromEntries(indexes.map((name) => [name, (e) => fields[name]!(e.object) ?? ""]));
@@ -73,10 +84,7 @@ export class ResourceTable implements Resources {
       // A removed version is kept for its conversion, because managedFields can still name it.
       if (info.virtual || !isAvailable(info.storedAs ?? info, gates)) continue;
       const strategy = strategies[nameOfKind(info)] ?? {};
-      const storageVersion = info.storedAsV1 ? "v1" : storageVersionOf(info, gates.version);
-      const versions = hasIdenticalVersion(info)
-        ? { versions: identicalVersions(info, storageVersion) }
-        : {};
+      const versions = storageStrategy(info, gates.version);
       this.#byPath.set(pathOf(info), this.#open(info, { ...versions, ...strategy }));
     }
   }

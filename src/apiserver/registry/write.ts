@@ -47,9 +47,11 @@ export function inStrategyVersion(
 
 /** Converts an object from its strategy's version for storage. */
 export const convertForStorage = (
-  { strategy }: Resource,
+  { strategy: { versions, storedApiVersion } }: Resource,
   object: MutableObject,
-): MutableObject | Promise<MutableObject> => strategy.versions?.toStorage(object) ?? object;
+): MutableObject | Promise<MutableObject> =>
+  versions?.toStorage(object) ??
+  (storedApiVersion ? { ...object, apiVersion: storedApiVersion } : object);
 
 interface CreateOptions extends Pick<WriteOptions, "skipManagedFields" | "requestBody"> {
   /**
