@@ -90,6 +90,17 @@ function leaveKilledRestore(): void {
 }
 
 describe("a restore", () => {
+  test("drops the Leases of the original's leaders, so that its own need not wait", async () => {
+    const leases = ["kube-controller-manager", "kube-scheduler", "kubun-gateway", "operator"].map(
+      (name) => storedObject(`leases/kube-system/${name}`, {}),
+    );
+    await restore([header, { ...batch, objects: leases }]);
+    const { kvs } = await withStore(dir.file("etcd"), (client) =>
+      client.range(bytes("/registry/leases/"), { end: bytes("/registry/leases0") }),
+    );
+    expect(kvs.map(({ key }) => textOf(key))).toEqual(["/registry/leases/kube-system/operator"]);
+  });
+
   test("keeps the network of the nodes' hosts", async () => {
     using _ = spyOn(catalog, "knownClusters").mockReturnValue([]);
     using _routes = spyOn(claims, "cidrsUsedOnMachine").mockReturnValue([]);

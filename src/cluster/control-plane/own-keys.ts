@@ -10,6 +10,6 @@ export const isControlPlaneKey = (path: string): boolean =>
   path === AUTHOR_KEY ||
   path === MOVE_RECORD_KEY ||
   path.startsWith(TOMBSTONE_PREFIX) ||
-  /^(masterleases\/|peerserverleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(
+  /^(masterleases\/|peerserverleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/(kube-controller-manager|kube-scheduler|kubun-gateway)$)/.test(
     path,
   );
