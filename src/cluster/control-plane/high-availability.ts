@@ -4,17 +4,16 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { clusterFeatures, type FeatureSpec } from "../../components/model/features.ts";
-import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { Pki } from "../credentials/pki.ts";
 import type { Renewal } from "../credentials/renewal.ts";
 import { replicaLogFile } from "../logs/files.ts";
 import type { HostNetwork } from "../machine/hosts/addresses.ts";
 import {
-  ensureHostNamespaces,
   enterHostCommand,
   FIRST_CONTROL_PLANE_INDEX,
   hostNamespaceFile,
+  keepHostNamespaces,
 } from "../machine/hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -127,11 +126,8 @@ export async function startControlPlanes(
     async start() {
       await balancer.adoptOrChoosePort();
       const namespaces = indexes.map((i) => ({ index: FIRST_CONTROL_PLANE_INDEX + i }));
-      const [wiring] = await Promise.all([
-        ensureHostNamespaces(cluster, net, namespaces),
-        ...indexes.map((index) => group.adopt(index)),
-      ]);
-      unwatch = enforceLinkConfig(() => wiring);
+      unwatch = await keepHostNamespaces(cluster, net, namespaces);
+      await Promise.all(indexes.map((index) => group.adopt(index)));
     },
     notReady: () => group.notReady(),
     childStatuses: async () =>

@@ -4,14 +4,13 @@
 import { mkdirSync } from "node:fs";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import { createToken, listTokens } from "../credentials/tokens/secrets.ts";
 import { bearerOf } from "../credentials/tokens/text.ts";
 import { nodeLogFile } from "../logs/files.ts";
 import { hostNetwork, hostNetworkOf } from "../machine/hosts/addresses.ts";
-import { ensureHostNamespaces } from "../machine/hosts/namespaces.ts";
+import { keepHostNamespaces } from "../machine/hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { podNetwork } from "../model/network-choice.ts";
@@ -136,13 +135,12 @@ export class NodeProcesses implements Component {
       const [podCidr, podCidrV6] = await this.#register(index);
       hosts.push({ index, podCidr, podCidrV6 });
     }
-    const wiring = await ensureHostNamespaces(
+    this.#unwatch = await keepHostNamespaces(
       cluster,
       hostNetworkOf(cluster, settings.cluster.hostCidr!),
       hosts,
       await podNetwork(cluster),
     );
-    this.#unwatch = enforceLinkConfig(() => wiring);
   }
 
   /**

@@ -3,11 +3,10 @@
 import { bridgeName } from "../../network/bridge.ts";
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
-import { enforceLinkConfig } from "../../network/watcher.ts";
 import { backgroundComponent } from "../../platform/component.ts";
 import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
 import { hostCidrOf, hostNetworkOf } from "../machine/hosts/addresses.ts";
-import { ensureHostNamespaces, hostBridge } from "../machine/hosts/namespaces.ts";
+import { hostBridge, keepHostNamespaces } from "../machine/hosts/namespaces.ts";
 import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
@@ -46,13 +45,9 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
       : undefined;
   if (nodeIp) await ensurePodBridge(cluster, firstNode(context));
   // Create the hosts' bridge now, because the API server may listen on its address.
-  const wiring = hosts && (await ensureHostNamespaces(cluster, hosts, []));
-  if (wiring)
+  if (hosts)
     context.group.adopt(
-      backgroundComponent(
-        "host network",
-        enforceLinkConfig(() => wiring),
-      ),
+      backgroundComponent("host network", await keepHostNamespaces(cluster, hosts, [])),
     );
   const links = [
     ...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []),

@@ -35,8 +35,8 @@ export interface LinkConfig {
   /** An address without a prefix length gets no route. */
   bridges?: readonly { name: string; mac: string; addresses: readonly string[] }[];
   /**
-   * The host-side interfaces of veth pairs. They are reattached and brought up, but a deleted veth
-   * is not recreated.
+   * The host-side interfaces of veth pairs. They are reattached and brought up, but the caller has to
+   * recreate a deleted veth.
    */
   ports?: readonly { name: string; bridge?: string | undefined }[];
   routes?: readonly StaticRoute[];

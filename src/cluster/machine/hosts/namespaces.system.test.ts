@@ -2,8 +2,15 @@ import { expect, test } from "bun:test";
 import { bridge } from "../../../network/bridge.ts";
 import { runSync } from "../../../platform/process.ts";
 import { lacks } from "../../../testing/needs.ts";
+import { eventually } from "../../../testing/until.ts";
 import { hostNetwork } from "./addresses.ts";
-import { ensureHostNamespaces, enterHostCommand, removeHost, removeHosts } from "./namespaces.ts";
+import {
+  ensureHostNamespaces,
+  enterHostCommand,
+  keepHostNamespaces,
+  removeHost,
+  removeHosts,
+} from "./namespaces.ts";
 
 test.skipIf(lacks("root", "ip", "nft", "nsenter"))(
   "a host that is removed leaves no route to its pods, in either family",
@@ -26,5 +33,28 @@ test.skipIf(lacks("root", "ip", "nft", "nsenter"))(
       ["10.244.1", "fd00:0:0:1"],
       null,
     ]);
+  },
+);
+
+test.skipIf(lacks("root", "ip", "nft", "nsenter"))(
+  "a host whose veth device is deleted gets it back, with its address and routes",
+  async () => {
+    const id = "0badcaff";
+    await using _ = { [Symbol.asyncDispose]: () => removeHosts(id) };
+    const hosts = [1, 2].map((index) => ({ index, podCidr: `10.245.${index}.0/24` }));
+    await using _watch = {
+      [Symbol.asyncDispose]: await keepHostNamespaces(
+        { id },
+        hostNetwork("100.64.1.0/24"),
+        hosts,
+        bridge,
+      ),
+    };
+    const routes = () =>
+      runSync([...enterHostCommand(id, 1), "ip", "route"]).stdout.replaceAll(" linkdown", "");
+    const before = routes();
+    expect(before).toContain("src 100.64.1.2");
+    expect(runSync(["ip", "link", "del", `kn1-${id}`]).code).toBe(0);
+    await eventually(async () => expect(routes()).toBe(before));
   },
 );

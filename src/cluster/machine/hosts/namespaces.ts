@@ -9,7 +9,9 @@ import { familyOf } from "../../../api/rules/ip.ts";
 import { IpRoute } from "../../../network/iproute.ts";
 import { type LinkConfig, routeCommand } from "../../../network/kernel/links.ts";
 import type { PodNetwork } from "../../../network/pod-network.ts";
+import { enforceLinkConfig, watchNetwork } from "../../../network/watcher.ts";
 import { inNamespace } from "../../../platform/linux/netns.ts";
+import { logger } from "../../../platform/log.ts";
 import { mustRun } from "../../../platform/process.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../../model/cluster-file.ts";
@@ -176,6 +178,30 @@ export async function ensureHostNamespaces(
     ports: attached.map(({ index }) => ({ name: bridgePortName(clusterId, index), bridge })),
     routes,
   };
+}
+
+/**
+ * Like `ensureHostNamespaces`, and then restores what other programs remove, until the returned
+ * function is called.
+ */
+export async function keepHostNamespaces(
+  ...args: Parameters<typeof ensureHostNamespaces>
+): Promise<() => Promise<void>> {
+  const wiring = await ensureHostNamespaces(...args);
+  let isIncomplete = false;
+  const unwatch = [
+    enforceLinkConfig(() => wiring),
+    watchNetwork(async (state) => {
+      const lost = wiring.ports?.filter(({ name }) => !state.links.has(name)) ?? [];
+      // After a failure, the link may exist without its addresses.
+      isIncomplete ||= lost.length > 0;
+      if (!isIncomplete) return;
+      await ensureHostNamespaces(...args);
+      isIncomplete = false;
+      logger("network-watcher").info("Restored the links of hosts that another program deleted");
+    }),
+  ];
+  return async () => void (await Promise.all(unwatch.map((stop) => stop())));
 }
 
 /** Plugs a host into the bridge, or unplugs it. The host keeps its addresses and routes. */
