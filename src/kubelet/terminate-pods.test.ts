@@ -22,3 +22,19 @@ test("critical pods are stopped after the others have ended", async () => {
   const stops = runtime.calls.filter((call) => call.startsWith("stop"));
   expect(stops.map((call) => call.split(" ")[1])).toEqual(["web/c", "dns/c"]);
 });
+
+test("sparesCritical leaves critical pods running", async () => {
+  await using fixture = await startMemoryNode();
+  const { node, runtime, socket } = fixture;
+  await node.run("dns", "", {}, { priority: SYSTEM_CLUSTER_CRITICAL });
+  await node.run("web", "");
+  await Promise.all(["dns", "web"].map((name) => node.waitForReady(name)));
+  await node.kubelet.stop();
+  await terminatePods({
+    kubernetesVersion: DEFAULT_VERSION,
+    runtimeEndpoint: socket,
+    sparesCritical: true,
+  });
+  const stops = runtime.calls.filter((call) => call.startsWith("stop"));
+  expect(stops.map((call) => call.split(" ")[1])).toEqual(["web/c"]);
+});

@@ -24,6 +24,8 @@ export interface TerminatePodsOptions {
   kubernetesVersion: KubernetesVersion;
   /** Ends all grace periods this many seconds after the call. */
   maxGraceSeconds?: number;
+  /** Leaves the critical pods running, for the pods of other nodes. */
+  sparesCritical?: boolean;
   /** Aborting it shortens all grace periods to two seconds. */
   skipWait?: AbortSignal;
   /** Called after a delay with the pods that still run and the longest remaining grace period. */
@@ -120,7 +122,8 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
         );
     };
     // As in upstream's graceful node shutdown, pods such as a DNS server serve the others to the end.
-    for (const group of [pods.filter((rt) => !isCritical(rt)), pods.filter(isCritical)]) {
+    const critical = options.sparesCritical ? [] : pods.filter(isCritical);
+    for (const group of [pods.filter((rt) => !isCritical(rt)), critical]) {
       const timer = realClock.after(PROGRESS_DELAY, reportProgress);
       await Promise.all(group.map(terminate));
       timer.cancel();

@@ -16,7 +16,7 @@ import type { EnterOptions, NodeHosts } from "./node-hosts.ts";
 import { bootNode, enterNodeCommand, haltNode, initOf, stoppedNotice } from "./node-init.ts";
 import { stoppedFile } from "./node-programs.ts";
 import { remountKubunFiles } from "./node-root.ts";
-import { hasPods, type PodStopOptions, stopPods } from "./stop-pods.ts";
+import { type PodStopOptions, stopInOrder, stopPods } from "./stop-pods.ts";
 
 const log = logger("kubun");
 
@@ -95,20 +95,21 @@ export class IsolatedHosts implements NodeHosts {
 }
 
 /** The runtime knows its containers by their PIDs in the node, so it has to run there. */
-export async function stopPodsInNode(
+async function stopPodsInNode(
   dir: DataDir,
   cluster: ClusterFile,
   home: NodeHome,
   options: PodStopOptions,
 ): Promise<void> {
   const { gracePeriod = -1, skipWait, onWaiting } = options;
-  if (gracePeriod === 0 || !hasPods(home) || !initOf(cluster, home.index)) return;
+  if (!initOf(cluster, home.index)) return;
   const node = nodeName(cluster, home.index);
   const command = selfCommand(
     "stop-pods",
     `--data-dir=${dir.path}`,
     `--index=${home.index}`,
     `--grace-period=${gracePeriod}`,
+    ...(options.sparesCritical ? ["--spare-critical"] : []),
   );
   const notice = setTimeout(
     () => onWaiting?.(`waiting for the pods of ${node} to stop`),
@@ -127,6 +128,14 @@ export async function stopPodsInNode(
   }
 }
 
+export const stopPodsInNodes = (
+  dir: DataDir,
+  cluster: ClusterFile,
+  homes: readonly NodeHome[],
+  options: PodStopOptions,
+): Promise<void> =>
+  stopInOrder(homes, options, (home, each) => stopPodsInNode(dir, cluster, home, each));
+
 /**
  * Stops the pods, and then halts the nodes. Their kubelets clean up at the next start, as after any
  * reboot.
@@ -140,7 +149,7 @@ export async function shutDownNodes(
   // The nodes of 0.2.0 or earlier have no PID namespace, and share their pods' mounts with this
   // process.
   if (hasOutdatedNamespaces(cluster)) return stopPods(homes, cluster, options);
-  await Promise.all(homes.map((home) => stopPodsInNode(dir, cluster, home, options)));
+  await stopPodsInNodes(dir, cluster, homes, options);
   await Promise.all(homes.map((home) => haltNode(cluster, home)));
 }
 

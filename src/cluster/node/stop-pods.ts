@@ -20,6 +20,8 @@ export interface PodStopOptions {
   gracePeriod?: number;
   /** Whether the node's data is deleted next, so that no record of its pods has to stay. */
   purges?: boolean;
+  /** Leaves the critical pods running. */
+  sparesCritical?: boolean;
   /** Aborts the wait. */
   skipWait?: AbortSignal;
   /** Receives a progress message if the wait is long. */
@@ -70,6 +72,7 @@ export async function stopNodePods(
       kubernetesVersion: versionOf(cluster.worker?.settings ?? cluster),
       runtimeEndpoint: endpoint,
       maxGraceSeconds: options.gracePeriod,
+      sparesCritical: options.sparesCritical,
       skipWait: options.skipWait,
       onWaiting,
     });
@@ -79,25 +82,35 @@ export async function stopNodePods(
 }
 
 /**
- * Stops the pods of these nodes concurrently. After a failure they are killed when their containers
- * are removed.
+ * Stops the ordinary pods of all nodes, and then the critical ones, such as a DNS server, which
+ * serve the pods of other nodes too.
  */
-export async function stopPods(
+export async function stopInOrder(
+  homes: readonly NodeHome[],
+  options: PodStopOptions,
+  stopNode: (home: NodeHome, options: PodStopOptions) => Promise<void>,
+): Promise<void> {
+  if (options.gracePeriod === 0) return;
+  const started = performance.now();
+  const withPods = homes.filter(hasPods);
+  if (withPods.length > 1)
+    await Promise.all(withPods.map((home) => stopNode(home, { ...options, sparesCritical: true })));
+  const elapsed = Math.floor((performance.now() - started) / 1000);
+  const gracePeriod = options.gracePeriod && Math.max(1, options.gracePeriod - elapsed);
+  await Promise.all(withPods.map((home) => stopNode(home, { ...options, gracePeriod })));
+}
+
+/** After a failure, the pods are killed when their containers are removed. */
+export const stopPods = (
   homes: readonly NodeHome[],
   cluster: ClusterFile,
   options: PodStopOptions = {},
-): Promise<void> {
-  if (options.gracePeriod === 0) return;
-  const results = await Promise.allSettled(
-    homes.map((home) => stopNodePods(home, cluster, options)),
+): Promise<void> =>
+  stopInOrder(homes, options, (home, each) =>
+    stopNodePods(home, cluster, each).catch((err: unknown) =>
+      log.warn("Failed to stop a node's pods gracefully; killing them", { node: home.dir, err }),
+    ),
   );
-  for (const [i, result] of results.entries())
-    if (result.status === "rejected")
-      log.warn("Failed to stop a node's pods gracefully; killing them", {
-        node: homes[i]!.dir,
-        err: result.reason,
-      });
-}
 
 /** Options for interactive commands: prints progress, and lets Ctrl-C end the wait. */
 export function interactiveStopOptions(): Required<Pick<PodStopOptions, "skipWait" | "onWaiting">> {

@@ -67,8 +67,8 @@ export const isolatedProvider: HostProvider = {
   },
 
   async stopPods(dir, cluster, homes, options) {
-    const { stopPodsInNode } = await import("../node/isolated-hosts.ts");
-    await Promise.all(homes.map((home) => stopPodsInNode(dir, cluster, home, options)));
+    const { stopPodsInNodes } = await import("../node/isolated-hosts.ts");
+    await stopPodsInNodes(dir, cluster, homes, options);
   },
 
   async tearDown(dir, cluster, homes, options) {

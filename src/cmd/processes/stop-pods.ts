@@ -3,7 +3,7 @@ import { DataDir } from "../../cluster/model/data-dir.ts";
 import { nodeHome } from "../../cluster/model/node-layout.ts";
 import { stopNodePods } from "../../cluster/node/stop-pods.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
-import { command, integer, UsageError } from "../model/flags.ts";
+import { bool, command, integer, UsageError } from "../model/flags.ts";
 import { dataDir } from "../model/shared-flags.ts";
 
 export default command({
@@ -23,18 +23,23 @@ export default command({
       "maximum number of seconds that pods get to stop; -1 for no limit",
       [-1, 86_400],
     ),
+    "spare-critical": bool(false, "leave the critical pods running"),
   },
-  async run({ "data-dir": path, index, "grace-period": seconds }) {
+  async run({
+    "data-dir": path,
+    index,
+    "grace-period": seconds,
+    "spare-critical": sparesCritical,
+  }) {
     const dir = new DataDir(path);
     const cluster = dir.readActive();
     if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
     // Anywhere else, the runtime would take the node's PIDs and paths for those of the machine.
     if (machineRoot() === "")
       throw new UsageError("this command runs only in a node, where down starts it");
-    await stopNodePods(
-      nodeHome(dir, cluster, index),
-      cluster,
-      seconds < 0 ? {} : { gracePeriod: seconds },
-    );
+    await stopNodePods(nodeHome(dir, cluster, index), cluster, {
+      sparesCritical,
+      gracePeriod: seconds < 0 ? undefined : seconds,
+    });
   },
 });

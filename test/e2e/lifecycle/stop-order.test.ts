@@ -56,6 +56,40 @@ test
   );
 });
 
+test.skipIf(needs).each(["--nodes 2", "--nodes 2 --isolate-nodes"])(
+  "a critical pod serves a stopping pod of another node, with %s",
+  async (flags) => {
+    await using network = await TestNetwork.create();
+    const host = await network.host("laptop");
+    await host.sh(`kubun up --name dev --detach ${flags}; mkdir box; cp $(command -v busybox) box
+    kubun image build box -t box:local --name dev`);
+    const nodes = (await host.sh("kubectl get nodes -o jsonpath={..metadata.name}")).split(" ");
+    async function run(name: string, spec: object, setUp: string, atStop: string): Promise<void> {
+      const script = `${setUp}; trap '${atStop}; exit' TERM; echo ready; while :; do /busybox sleep 0.1; done`;
+      const containers = [{ name, image: "box:local", command: ["/busybox", "sh", "-c", script] }];
+      const object = { ...pod("Never"), metadata: { name } };
+      await eventually(() =>
+        host.sh(apply({ ...object, spec: { ...spec, restartPolicy: "Never", containers } })),
+      );
+      await eventually(() => host.sh(`kubectl logs ${name} | grep ready`));
+    }
+    const critical = { nodeName: nodes[0], priorityClassName: "system-cluster-critical" };
+    await run("server", critical, "echo served >/index.html; /busybox httpd -h /", ":");
+    const ip = await eventually(() =>
+      host.sh("kubectl get pod server -o jsonpath={.status.podIP} | grep ."),
+    );
+    const request = `/busybox wget -qO- ${ip.trim()}`;
+    await run(
+      "client",
+      { nodeName: nodes[1] },
+      `until ${request} >/dev/null 2>&1; do /busybox sleep 0.2; done`,
+      `/busybox sleep 2; ${request}`,
+    );
+    await host.sh("kubun down --name dev; kubun up --name dev --detach");
+    expect(await eventually(() => host.sh("kubectl logs client"))).toBe("ready\nserved\n");
+  },
+);
+
 test.skipIf(needs)(
   "a request through the Ingress ends, and `up` finishes a killed stop",
   async () => {
