@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { isLinux } from "../../platform/system.ts";
-import { clustersToAvoid } from "../catalog/catalog.ts";
+import { clustersToAvoid, knownClusters } from "../catalog/catalog.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { choosePort } from "../machine/choose-port.ts";
 import { canListen, conflictingListener, listeners, processOf } from "../machine/listeners.ts";
@@ -13,7 +13,7 @@ import {
   lockNetworkAllocation,
   recordClusterAllocation,
 } from "../machine/neighbours.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
+import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import { alreadyStartingError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
@@ -108,6 +108,24 @@ export function allocateCidrsAndPort(
   };
 }
 
+/** A new cluster without a name gets the default CIDRs even if a stopped one has them. */
+function sharedCidrNotes(cluster: ClusterFile): string[] {
+  if (!isRoutedOnMachine(cluster)) return [];
+  const rival = knownClusters().find(
+    ({ state, cluster: other }) =>
+      state === "stopped" &&
+      other !== undefined &&
+      other.id !== cluster.id &&
+      isRoutedOnMachine(other) &&
+      (other.podCidr === cluster.podCidr || other.serviceCidr === cluster.serviceCidr),
+  );
+  return rival
+    ? [
+        `${otherClusterTitle(rival.path)} has the same CIDRs, so it cannot start while this one runs; a cluster with --name gets its own`,
+      ]
+    : [];
+}
+
 /**
  * Allocates the CIDRs and port, and records them so that other clusters avoid them. A new cluster's
  * record gets only its fixed settings, and the request in case the start is interrupted.
@@ -129,6 +147,7 @@ export function reserveCidrsAndPort(
   const cluster = stored ?? dir.create({ ...fixed, owner, operation });
   if (!isDeepStrictEqual(owner, cluster.owner)) dir.set({ owner });
   if (spec.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, ...spec });
+  if (!stored && !spec.name) notes.push(...sharedCidrNotes({ ...cluster, ...spec }));
   for (const note of notes) process.stdout.write(`${note}\n`);
   return spec;
 }

@@ -23,6 +23,7 @@ import {
   installTime,
   validitiesOf,
 } from "../machine/clock-check.ts";
+import { hostCidrOf } from "../machine/hosts/addresses.ts";
 import { faultsFile } from "../machine/hosts/faults.ts";
 import { conflictingListener, listeners } from "../machine/listeners.ts";
 import { chooseMtu } from "../machine/mtu.ts";
@@ -154,6 +155,16 @@ export async function checkSpec(
   checkPaths(dir, stored, spec);
   const warnings = await checkSpecForAnyMachine(dir, stored, spec, request);
   return [...warnings, ...(await checkKubelets(dir, stored, spec))];
+}
+
+/** Call it where the nodes' links are. Policies name these addresses to admit the Ingress controller. */
+export function hostNetworkWarnings(stored: ClusterFile, spec: ResolvedSpec): string[] {
+  if (!stored.hostCidr || spec.isolateNodes || !(spec.nodes > 1 || spec.network)) return [];
+  const next = hostCidrOf(stored);
+  if (next === stored.hostCidr) return [];
+  return [
+    `the nodes move from ${stored.hostCidr}, which this machine now uses, to ${next}: update network policies that have the old addresses in an ipBlock`,
+  ];
 }
 
 /** The part of `checkSpec` that does not depend on this machine's addresses and directories. */

@@ -35,7 +35,14 @@ import { editedInputs } from "../spec/copies.ts";
 import { mapSpecPaths, pathsOf } from "../spec/files.ts";
 import { checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
 import { withCommands } from "./change-commands.ts";
-import { checkData, checkNode, checkPlatform, checkRestartable, checkSpec } from "./checks.ts";
+import {
+  checkData,
+  checkNode,
+  checkPlatform,
+  checkRestartable,
+  checkSpec,
+  hostNetworkWarnings,
+} from "./checks.ts";
 import { droppedItemWarnings } from "./dropped-items.ts";
 import { chooseEdits, rejectFaultyEdits } from "./edits.ts";
 import { changesKubelet } from "./kubelet-settings.ts";
@@ -349,6 +356,7 @@ async function tryUp(command: Command, spawned?: PreloadedProcess): Promise<numb
   if (exitCode !== undefined) return exitCode;
   if (stored) warnings.push(...(await droppedItemWarnings(dir, stored, changes)));
   if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
+  if (stored) warnings.push(...hostNetworkWarnings(stored, desired));
   warnings.forEach(report.warn);
   using preloaded = preload(up, spawned);
   const facts = await checkMachine(up);

@@ -45,6 +45,10 @@ export function listenHosts(spec: BindSpec, hasNode: boolean, links: readonly st
   return [...new Set([LOOPBACK, ...links, boundAddress(spec) ?? LOOPBACK])];
 }
 
+/** Whether the API server listens on all interfaces although the user did not ask for that. */
+export const isOpenByDefault = (spec: BindSpec & { runtime?: string | undefined }): boolean =>
+  spec.bindAddress === undefined && spec.runtime !== "none";
+
 /** What `up` prints after the server's URL on 127.0.0.1. */
 export function describeHosts([first = LOOPBACK, ...others]: readonly string[]): string {
   if (isWildcard(first)) return `listening on all addresses (${first})`;

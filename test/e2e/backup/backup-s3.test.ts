@@ -89,4 +89,10 @@ describe.skipIf(lacks("root", "minio"))("with an S3 bucket", () => {
       (await host.run(["kubun", "restore", "s3://backups/failed", "--s3-config=s3.env"])).stderr,
     ).toContain("NoSuchKey");
   });
+
+  test("an object that is not a backup is kept", async () => {
+    await host.sh(`echo notes >objects/backups/notes
+    for _ in 1 2; do kubun backup s3://backups/notes --name api --s3-config s3.env; done`);
+    expect(await host.sh("cat objects/backups/notes.replaced-*")).toBe("notes\n");
+  });
 });

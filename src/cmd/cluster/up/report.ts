@@ -2,7 +2,8 @@
 
 import { LATEST_VERSION, minorOf } from "../../../api/version.ts";
 import type { Reporter } from "../../../cluster/lifecycle/up.ts";
-import type { ClusterFile } from "../../../cluster/model/cluster-file.ts";
+import { isOpenByDefault } from "../../../cluster/model/bind-address.ts";
+import { type ClusterFile, roleOf } from "../../../cluster/model/cluster-file.ts";
 import { cidrsOf } from "../../../cluster/model/dual-stack.ts";
 import { clusterTitle, kubernetesVersionLabel } from "../../../cluster/model/title.ts";
 import { versionOf } from "../../../components/model/features.ts";
@@ -25,6 +26,15 @@ function versionLine(cluster: ClusterFile): string {
   return `The cluster ${cluster.name ? `${cluster.name} ` : ""}runs ${kubernetesVersionLabel(cluster)}${hint}.\n`;
 }
 
+/** The ports of a rootless or isolated cluster are forwarded from loopback. */
+const exposureLine = (cluster: ClusterFile): string =>
+  isOpenByDefault(cluster) &&
+  !cluster.rootless &&
+  !cluster.isolateNodes &&
+  roleOf(cluster) === "first"
+    ? "Other machines can connect to its API server; --bind-address local prevents that.\n"
+    : "";
+
 export const reporter: Reporter = {
   warn: (template) =>
     void process.stderr.write(`${renderWithFlagNames(new SpecError(template))}\n`),
@@ -38,7 +48,7 @@ export const reporter: Reporter = {
     const cniHint =
       cluster.network?.name === "none" && cluster.runtime !== "none" ? missingCniHint(cluster) : "";
     process.stdout.write(
-      `\n${cniHint}${versionLine(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`,
+      `\n${cniHint}${versionLine(cluster)}${exposureLine(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`,
     );
   },
 };
