@@ -1,5 +1,5 @@
 // `kubun history`: what changed, when, and who changed it.
-import { servicesOf } from "../../client/services.ts";
+
 import { printAll } from "../../platform/output.ts";
 import { userConfig, userKubeconfig } from "../model/api-config.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
@@ -7,6 +7,7 @@ import { bool, command, integer, optionalText } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
 import { timeFlag } from "../model/time.ts";
 import { type ListPage, listChanges, loadObjects } from "./history/changes.ts";
+import { connectHistory } from "./history/client.ts";
 import { changesAsDiffs, changesAsJson, changesAsTable, describeGap } from "./history/output.ts";
 import { parseObjectArgs, TIMEOUT, toHistoryError } from "./history/request.ts";
 
@@ -63,7 +64,7 @@ export default command({
     };
     const limit =
       given.has("limit") || name || values.since !== undefined ? values.limit : DEFAULT_LIMIT;
-    using services = servicesOf(config);
+    using services = connectHistory(config);
     const listPage: ListPage = (page) =>
       services.history
         .listChanges({ ...query, ...page }, { timeout: TIMEOUT })

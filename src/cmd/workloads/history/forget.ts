@@ -1,8 +1,9 @@
 // `kubun history forget`
-import { servicesOf } from "../../../client/services.ts";
+
 import { userConfig, userKubeconfig } from "../../model/api-config.ts";
 import { clusterFlags } from "../../model/find-cluster.ts";
 import { command, optionalText, UsageError } from "../../model/flags.ts";
+import { connectHistory } from "./client.ts";
 import { parseObjectArgs, TIMEOUT, toHistoryError } from "./request.ts";
 
 export default command({
@@ -32,7 +33,7 @@ export default command({
       throw new UsageError("expected KIND/NAME, or namespace/NAME for everything in a namespace");
     const config = await userConfig(values.kubeconfig, values);
     const namespace = values.namespace ?? (config.namespace || "default");
-    using services = servicesOf(config);
+    using services = connectHistory(config);
     const { changes } = await services.history
       .forget({ resource, namespace, name }, { timeout: TIMEOUT })
       .catch((error: unknown) => {
