@@ -35,14 +35,12 @@ const withoutPackage = (command: string): string[] => [
 ];
 
 test(
-  "as a bundle, and without the package, it does the same but for the web console",
+  "as a bundle, and without the package, it does what it does from source",
   async () => {
     await ok([process.execPath, "build", "--target=bun", "main.ts", "--outdir=dist"], options);
     // Bun itself is in the package.
     cpSync(process.execPath, join(dir, "bun"));
-    const output = await ok(withoutPackage("./bun dist/main.js"), options);
-    const webConsole = /^\/console\/.*/m;
-    expect(output.replace(webConsole, "")).toBe(fromSource.replace(webConsole, ""));
+    expect(await ok(withoutPackage("./bun dist/main.js"), options)).toBe(fromSource);
   },
   timeout,
 );

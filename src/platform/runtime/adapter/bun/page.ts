@@ -1,5 +1,5 @@
 // Bundles a web page with its scripts and styles.
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import type { HTMLBundle } from "bun";
 import type { PageFile } from "../../model/page.ts";
 
@@ -16,7 +16,8 @@ export async function bundledPageFiles(
     ? bundle.files.map(({ path, headers }) => ({
         path,
         type: headers["content-type"],
-        file: Bun.file(path),
+        // In a bundle that is no executable, the paths are relative to the bundle.
+        file: Bun.file(resolve(import.meta.dir, path)),
       }))
     : (
         await Bun.build({
@@ -32,9 +33,11 @@ export async function bundledPageFiles(
       }));
   const names = new Set(outputs.map(({ path }) => basename(path)));
   // In an executable, the page and its scripts refer to each other by absolute paths such as
-  // "/app.js". Make those paths relative.
+  // "/app.js", and in a bundle by paths such as "../../app.js". Here, all are in one directory.
   const withRelativePaths = (text: string): string =>
-    text.replace(/"\/([\w.-]+)"/g, (all, name: string) => (names.has(name) ? `"./${name}"` : all));
+    text.replace(/"(?:\.{0,2}\/)+([\w.-]+)"/g, (all, name: string) =>
+      names.has(name) ? `"./${name}"` : all,
+    );
   return Promise.all(
     outputs.map(async ({ path, type, file }) => {
       const isPage = path.endsWith(".html");
