@@ -78,6 +78,7 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
     transfers: async () => (await onAllNodes((node) => node.transfers())).flat(),
     unused: () => first.unused(),
     list: () => first.list(),
+    replacedSize: () => first.replacedSize(),
     find: (name) => first.find(name),
     base: (name, scratch) => first.base(name, scratch),
     export: (name, options) => first.export(name, options),

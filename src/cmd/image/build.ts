@@ -23,10 +23,11 @@ import { BuildContext } from "../../runtime/build/context.ts";
 import { nameAndValue } from "../../runtime/build/dockerfile.ts";
 import { copiedEnvFiles } from "../../runtime/build/env-files.ts";
 import { LayerDigests } from "../../runtime/build/layer-digests.ts";
+import { type FileFinder, whyNothingToRun } from "../../runtime/build/nothing-to-run.ts";
 import { readBuildFile } from "../../runtime/build/patterns.ts";
 import { isPackage, openProject, whyNoCommand } from "../../runtime/build/project.ts";
 import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
-import { idOfArchive } from "../../runtime/images/archive.ts";
+import { inspectArchive } from "../../runtime/images/archive.ts";
 import { MISSING_LABEL, missingFilesWarning } from "../../runtime/images/bun-userland.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import {
@@ -110,7 +111,7 @@ interface Build {
   buildArgs: BuildArgs;
   sources: BaseSources;
   /** Imports or saves the result. */
-  importOrSave(archive: string): Promise<void>;
+  importOrSave(archive: string, files?: FileFinder): Promise<void>;
 }
 
 const warn = (message: string): void => void process.stderr.write(`Warning: ${message}.\n`);
@@ -141,7 +142,7 @@ async function buildBuiltIn({
     base,
   };
   const build = (digests?: LayerDigests) =>
-    buildImage({ ...options, digests }, ({ archive }) => importOrSave(archive));
+    buildImage({ ...options, digests }, ({ archive, files }) => importOrSave(archive, files));
   const digests = values["no-cache"] ? undefined : new LayerDigests(layerDigestsDir());
   try {
     await build(digests).catch((error: unknown) => {
@@ -187,7 +188,7 @@ function openDirectory(
   dockerfile: string | undefined,
   scratch: string,
   report: (choice: string) => void,
-): Pick<Build, "context" | "dockerfile"> {
+): Pick<Build, "context" | "dockerfile"> & { noCommand?: string | undefined } {
   if (dockerfile !== undefined) return { context: new BuildContext(dir, dockerfile), dockerfile };
   const project = isPackage(dir) ? openProject(dir) : undefined;
   if (project) {
@@ -199,9 +200,7 @@ function openDirectory(
   }
   const context = new BuildContext(dir);
   report("a root file system: the image has only the directory's files");
-  const reason = whyNoCommand(context);
-  if (reason !== undefined) warn(reason);
-  return { context, dockerfile };
+  return { context, dockerfile, noCommand: whyNoCommand(context) };
 }
 
 /** Creates a file that belongs to the user, also under sudo, unless it exists. */
@@ -219,7 +218,8 @@ async function importInto(
   names: readonly string[],
 ): Promise<void> {
   await importAndPrint(nodes, archive, names);
-  const warning = replacedSpaceWarning(await nodes.list());
+  // The build has succeeded, even if a layer is removed while it is measured.
+  const warning = replacedSpaceWarning(await nodes.replacedSize().catch(() => 0));
   if (warning !== undefined) warn(warning);
 }
 
@@ -281,9 +281,14 @@ Without either, DIR becomes the image's root file system.`,
     const scratch = resources.use(await scratchDirectory()).path;
     const dir = resolve(directory);
     const ownDockerfile = findDockerfile(dir, await givenDockerfile(values.file, scratch));
-    const { context, dockerfile } = openDirectory(dir, ownDockerfile, scratch, (choice) => {
-      if (!values.quiet) process.stderr.write(`Without a Dockerfile, building ${choice}.\n`);
-    });
+    const { context, dockerfile, noCommand } = openDirectory(
+      dir,
+      ownDockerfile,
+      scratch,
+      (choice) => {
+        if (!values.quiet) process.stderr.write(`Without a Dockerfile, building ${choice}.\n`);
+      },
+    );
     for (const path of copiedEnvFiles(context, dockerfile && readBuildFile(dockerfile)))
       warn(
         `the build copies ${JSON.stringify(path)}, which may hold secrets. To leave it out, add it to .dockerignore`,
@@ -317,15 +322,14 @@ Without either, DIR becomes the image's root file system.`,
           withTransferProgress(`pulling ${name}`, target, pull),
         scratch,
       },
-      async importOrSave(archive) {
+      async importOrSave(archive, files) {
         if (values.output === "") await importInto(await nodes(), archive, names);
         else await save(archive, names, values.output, scratch);
-        if (values.iidfile === "") return;
         // The tag may already be another build's, so the ID comes from the archive.
-        writeFileSync(
-          values.iidfile,
-          await idOfArchive(archive, mkdtempSync(join(scratch, "id-"))),
-        );
+        const { id, config } = await inspectArchive(archive, mkdtempSync(join(scratch, "id-")));
+        if (values.iidfile !== "") writeFileSync(values.iidfile, id);
+        const reason = noCommand ?? whyNothingToRun(config.config ?? {}, files);
+        if (reason !== undefined) warn(`the image has nothing to run: ${reason}`);
       },
     };
     const { builder } = values;

@@ -12,15 +12,18 @@ import {
   mkdtempSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
+import { builtinPulls } from "../../components/kubelet/builtin-pulls.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
 import { readArchive } from "../../runtime/images/archive.ts";
+import { remoteTarget } from "../../runtime/targets/runtime.ts";
 import { TestHost } from "../../runtime/testing/host.ts";
 import { logOf, runPod, startContainer, waitForExit } from "../../runtime/testing/pods.ts";
 import { executable } from "../../testing/executable.ts";
@@ -84,6 +87,8 @@ async function expectPruning(host: TestHost, data: string, podConfig?: never): P
     } as never),
   );
   await build("unused");
+  await using target = await remoteTarget(host.options.socketPath);
+  expect(await target.replacedSize()).toBeGreaterThanOrEqual(statSync(join(root, "true")).size);
   await build("current");
   // The output is not compared: containerd may have collected the second build by itself.
   await kubun("prune", "--data-dir", data);
@@ -92,6 +97,7 @@ async function expectPruning(host: TestHost, data: string, podConfig?: never): P
   await host.runtime.stopPodSandbox({ podSandboxId: pod.id });
   await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   expect((await kubun("prune", "--data-dir", data)).stdout).toBe(`${built[0]}\n`);
+  expect(await target.replacedSize()).toBe(0);
   expect((await list()).filter(({ id }) => built.includes(id))).toMatchObject([
     { names: ["docker.io/library/pruned:1"] },
   ]);
@@ -126,6 +132,23 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
       expect.stringContaining("a pod pulls the tag latest from a registry"),
     ]);
   });
+
+  for (const builder of ["builtin", "buildah"])
+    test.skipIf(builder === "buildah" && lacks("buildah"))(
+      `${builder} builds an image that has nothing to run, with a warning`,
+      async () => {
+        const data = mkdtempSync(join(dir, "data-"));
+        writeFileSync(join(data, "Dockerfile"), "FROM scratch\nCOPY Dockerfile /\n");
+        const { code, stderr } = await script(
+          `kubun image build ${data} -t data:1 -q -o ${data}.tar --builder ${builder}`,
+        );
+        expect([code, stderr]).toEqual([
+          0,
+          expect.stringContaining("the image has nothing to run"),
+        ]);
+      },
+      120_000,
+    );
 
   test("builds on kubun.dev/bun into the running runtime, lists, and removes", async () => {
     const data = dataDir(join(dir, "data"), host, "embedded");
@@ -472,6 +495,12 @@ esac`;
         const built = await kubun("build", app, "-t", "app:1", "--data-dir", data);
         expect([built.stdout, built.stderr]).toEqual(["docker.io/library/app:1\n", ""]);
         other.connect();
+        const pullBun = builtinPulls(`unix://${options.socket}`);
+        const { ref } = await pullBun("kubun.dev/bun:latest", () =>
+          Promise.reject(new Error("pulled")),
+        );
+        const bun = await other.images.imageStatus({ image: { image: "kubun.dev/bun" } });
+        expect(ref).toBe(bun.image!.id);
         const pod = await runPod(other, {
           linux: { cgroupParent: `/kubun-${other.id}/pod` },
         } as never);

@@ -1,12 +1,36 @@
 // `kubun image prune`
 
 import { rmSync } from "node:fs";
+import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { Buildah } from "../../cluster/images/builders/buildah.ts";
 import { layerDigestsDir } from "../../cluster/images/builders/builder.ts";
 import { Docker } from "../../cluster/images/builders/docker.ts";
 import { clearLayerCache } from "../../cluster/images/layer-cache.ts";
+import { neededImageWarnings } from "../../cluster/images/needed.ts";
+import { listNodeImages } from "../../cluster/images/nodes.ts";
+import type { ListedImage } from "../../runtime/targets/target.ts";
 import { bool, command } from "../model/flags.ts";
 import { nodeFlags, openAllNodes } from "./targets.ts";
+
+/** Milliseconds. */
+const API_TIMEOUT = 10_000;
+
+async function warnOfNeededImages(
+  admin: () => Promise<RestConfig>,
+  removed: readonly ListedImage[],
+): Promise<void> {
+  let api: HttpTransport | undefined;
+  let warnings: string[];
+  try {
+    api = new HttpTransport(await admin(), { timeout: API_TIMEOUT });
+    warnings = await neededImageWarnings(api, removed);
+  } catch (error) {
+    warnings = [`cannot tell whether a workload needs these images: ${(error as Error).message}`];
+  } finally {
+    api?.close();
+  }
+  for (const warning of warnings) process.stderr.write(`Warning: ${warning}.\n`);
+}
 
 export default command({
   name: "image prune",
@@ -50,7 +74,10 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
       await Docker.clearCache();
     }
     await using target = await openAllNodes(values, { isDestructive: true });
+    const before = await listNodeImages(target.byName);
     const removed = await (values.all ? target.removeUnused() : target.prune());
     for (const id of removed) process.stdout.write(`${id}\n`);
+    const images = before.filter(({ id }) => removed.includes(id));
+    if (images.length > 0 && target.admin) await warnOfNeededImages(target.admin, images);
   },
 });

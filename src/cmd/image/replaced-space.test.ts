@@ -4,6 +4,7 @@ import {
   replacementAnnotations,
   replacementOf,
   sizeReplacements,
+  totalSize,
 } from "../../runtime/model/replaced-image.ts";
 import { replacedSpaceWarning } from "./replaced-space.ts";
 
@@ -18,12 +19,7 @@ function warningAfter(builds: readonly string[]): string | undefined {
   }));
   const replacements = sizeReplacements(images, () => 600 * MIB);
   return replacedSpaceWarning(
-    images.map(({ id }) => ({
-      id,
-      names: [],
-      size: 0,
-      replaced: replacementOf(replacementAnnotations(replacements.get(id))),
-    })),
+    totalSize(images.map(({ id }) => replacementOf(replacementAnnotations(replacements.get(id))))),
   );
 }
 

@@ -1,11 +1,9 @@
 // Replaced images stay for rollbacks, so a build says when they take much space.
 import { formatBytes, GIB } from "../../platform/byte-size.ts";
-import type { ListedImage } from "../../runtime/targets/target.ts";
 
 const MUCH_SPACE = GIB;
 
-export function replacedSpaceWarning(images: readonly ListedImage[]): string | undefined {
-  const bytes = images.reduce((sum, { replaced }) => sum + (replaced?.size ?? 0), 0);
+export function replacedSpaceWarning(bytes: number): string | undefined {
   if (bytes < MUCH_SPACE) return undefined;
   return `replaced images take ${formatBytes(bytes)}. 'kubun image prune' removes those that no container uses, and a rollback to them then fails`;
 }

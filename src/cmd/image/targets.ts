@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
+import type { RestConfig } from "../../client/http.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { adminKubeconfig } from "../../cluster/credentials/kubeconfig/admin.ts";
 import { layerSharing } from "../../cluster/images/layer-sharing.ts";
@@ -89,15 +90,11 @@ export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<Image
  * when they become Ready.
  */
 async function openOtherMachines(
-  dir: DataDir,
-  cluster: ClusterFile,
+  admin: () => Promise<RestConfig>,
   local: readonly string[],
 ): Promise<RemoteNodes> {
   const { connectRemoteNodes } = await import("../../cluster/images/other-machines.ts");
-  const found = await connectRemoteNodes(
-    async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path),
-    new Set(local),
-  );
+  const found = await connectRemoteNodes(admin, new Set(local));
   for (const problem of [
     ...found.notReady.map((name) => `node ${name} is left out: it is not Ready`),
     ...found.problems,
@@ -111,6 +108,8 @@ export interface OpenNodes extends ClusterImages {
   byName: ReadonlyMap<string, NodeImages>;
   /** False if a node that is Ready could not be reached. */
   hasAllReadyNodes: boolean;
+  /** Gives an administrator's credentials, if the cluster runs and this machine has them. */
+  admin?: (() => Promise<RestConfig>) | undefined;
 }
 
 /** Opens a runtime that belongs to no cluster of this machine. */
@@ -166,15 +165,17 @@ export async function openAllNodes(
       );
   }
   // A joined worker has no administrator's credentials, so only its own images are changed there.
-  const remote =
+  const admin =
     isRunning(cluster) && !cluster.worker
-      ? stack.use(await openOtherMachines(dir, cluster, [...byName.keys(), ...leftOut]))
+      ? async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path)
       : undefined;
+  const remote = admin && stack.use(await openOtherMachines(admin, [...byName.keys(), ...leftOut]));
   for (const [name, images] of remote?.byName ?? []) byName.set(name, images);
   const opened = stack.move();
   return {
     ...combineNodes(first, [...byName.values()].slice(1)),
     byName,
+    admin,
     hasAllReadyNodes: !remote?.problems.length,
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };

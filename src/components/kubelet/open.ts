@@ -3,6 +3,7 @@ import { healthEndpoints } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import { watchCaBundle } from "../serving/certificate-files.ts";
 import { type HealthOptions, serveHealth } from "../serving/health-server.ts";
+import { builtinPulls } from "./builtin-pulls.ts";
 
 /** One run of the kubelet, with what ends when it does. */
 export interface KubeletRun {
@@ -34,7 +35,11 @@ export async function openKubelet(
       log: logger("kubelet"),
     });
   };
-  const kubelet = new Kubelet({ ...options, serving: { ...serving, onListening } });
+  const kubelet = new Kubelet({
+    ...options,
+    aroundPull: options.aroundPull ?? builtinPulls(options.containerRuntimeEndpoint),
+    serving: { ...serving, onListening },
+  });
   const notReady = (): string | undefined => kubelet.notReady();
   const readiness = healthEndpoints({ ...health, notReady });
   // kubeadm waits for /healthz before a pod network can be installed.

@@ -42,6 +42,8 @@ export interface BuiltImage {
   /** An OCI layout in a tar. */
   archive: string;
   id: string;
+  /** Its files, with those of the base. */
+  files?: Pick<ImageFiles, "find"> | undefined;
 }
 
 function indexOf(manifest: Uint8Array, name: string): Index {

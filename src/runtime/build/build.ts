@@ -38,6 +38,7 @@ import { heredocSource, isHeredocWord } from "./heredoc.ts";
 import { ImageRoot, type NewFile, noFiles, type Owner, rootOwner } from "./image-root.ts";
 import { type BuiltLayer, writeLayer } from "./layer.ts";
 import type { LayerDigests } from "./layer-digests.ts";
+import { DEFAULT_PATH } from "./nothing-to-run.ts";
 import { ownerOf } from "./owner.ts";
 import { IgnoreMatcher, readBuildFile } from "./patterns.ts";
 import { checkSupported } from "./supported.ts";
@@ -61,7 +62,6 @@ export interface BuildOptions {
 
 const defaultDockerfiles = ["Dockerfile", "dockerfile", "Containerfile"];
 const OTHER_DOCKERFILE = /^(docker|container)file([._-]|$)|\.(docker|container)file$/i;
-const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** Whether `buildImage` failed for something that another builder may support. */
 export const isUnsupported = (error: unknown): error is DockerfileError =>
@@ -103,7 +103,7 @@ class Build {
     this.#layers.push(writeLayer(join(this.#workDir, "0.tar"), this.#context.files()));
     this.#addHistory("ADD . /", true);
     if (existsSync(join(this.#options.dir, "bin/sh"))) this.#config.Cmd = ["/bin/sh"];
-    return this.#write();
+    return { ...this.#write(), files: this.#context };
   }
 
   async dockerfile(dockerfile: Dockerfile): Promise<BuiltImage> {
@@ -121,7 +121,8 @@ class Build {
         this.#addHistory(`${i.name} ${i.rawArgs}`, files.length > 0);
     }
     if (this.#globals === undefined) throw new Error("the Dockerfile has no FROM instruction");
-    return this.#write();
+    const areFilesKnown = this.#base.files || this.#base.config.rootfs.diff_ids.length === 0;
+    return { ...this.#write(), files: areFilesKnown ? this.#root : undefined };
   }
 
   #addLayer(files: [path: string, file: NewFile][]): void {

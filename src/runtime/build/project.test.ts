@@ -127,6 +127,40 @@ test("sources that get no command are told the remedy", () => {
   expect(reason()).toBeUndefined();
 });
 
+test.each([
+  ["bun run --hot src/index.ts", "bun run src/index.ts"],
+  ["bun run --watch src/index.ts", "bun run src/index.ts"],
+  ["vite", "bun run dev"],
+])("a project with only the dev script %s is told its start script", (dev, start) => {
+  write("package.json", JSON.stringify({ scripts: { dev } }));
+  expect(whyNoCommand(new BuildContext(dir))).toEndWith(`"start": "${start}"`);
+});
+
+test("package.json may have comments and trailing commas, as in Bun", () => {
+  write(
+    "package.json",
+    `// A "project"
+    {"homepage": "https://example.com/*", /* {
+    } */ "scripts": {"a": "\\",}", "start": "bun a/b.ts", // */
+    },}`,
+  );
+  expect(openProject(dir)!.warnings).toEqual([expect.stringContaining("names a/b.ts")]);
+});
+
+test.each([
+  [{ start: "vite preview --host" }, "", "vite preview serves dist"],
+  [{ start: "bun run preview", preview: "vite preview" }, "", "vite preview serves dist"],
+  [{ start: "next start" }, "dist/index.html", "next start serves .next"],
+  [{ start: "vite preview" }, "dist/index.html", undefined],
+  [{ start: "vite preview" }, "vite.config.ts", undefined],
+  [{ start: "vite build && vite preview" }, "", undefined],
+  [{ start: "vite preview", prestart: "bun run build" }, "", undefined],
+])("the scripts %j with the file %p get the warning %p", (scripts, file, warning) => {
+  write("package.json", JSON.stringify({ scripts }));
+  if (file) write(file, "outDir");
+  expect(openProject(dir)!.warnings).toEqual(warning ? [expect.stringContaining(warning)] : []);
+});
+
 test("a root file system, or a package without a start script, is no project", () => {
   write("package.json", "{");
   expect(() => openProject(dir)).toThrow("package.json is not valid JSON");

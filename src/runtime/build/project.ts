@@ -33,10 +33,27 @@ const IGNORES_DEPENDENCIES = /^\s*(\*\*\/|\.?\/)?node_modules\/?\*{0,2}\s*$/;
 const APPLIES_TO_DEPENDENCIES = /^\s*!?(\*\*\/(node_modules|\.env|\.npmrc)|\.?\/?node_modules)/;
 const SOURCE_FILE = /^[\w.][\w./-]*\.[cm]?[jt]sx?$/;
 
+/** A string comes first, so that nothing in it is taken for a comment or a comma. */
+const STRING_OR_COMMENT = /("(?:\\.|[^"\\])*")|\/\/[^\n]*|\/\*.*?\*\//gs;
+const STRING_OR_LAST_COMMA = /("(?:\\.|[^"\\])*")|,(?=\s*[}\]])/gs;
+
+/** The directory that a tool's command serves, which the tool's build makes. */
+const servedDirectories: readonly [command: RegExp, directory: string][] = [
+  [/\b(vite|astro) preview\b/, "dist"],
+  [/\bnext start\b/, ".next"],
+  [/\bnux[ti] (start|preview)\b/, ".output"],
+];
+/** What can move that directory, in a script or in the tool's configuration. */
+const OTHER_DIRECTORY = /outDir|distDir|sveltekit|\broot\b|--config\b/;
+
+/** Bun allows comments and trailing commas in package.json. */
+const withoutExtensions = (text: string): string =>
+  text.replace(STRING_OR_COMMENT, "$1 ").replace(STRING_OR_LAST_COMMA, "$1");
+
 function readPackageJson(file: string): PackageJson | null {
   const text = readBuildFile(file);
   try {
-    return JSON.parse(text);
+    return JSON.parse(withoutExtensions(text));
   } catch (error) {
     throw new Error(`${file} is not valid JSON: ${(error as Error).message}`, { cause: error });
   }
@@ -99,6 +116,19 @@ function* startWarnings(context: BuildContext, manifest: PackageJson): Generator
   }
 }
 
+/** Such a server starts without its directory, and then answers 404 or exits. */
+function* outputWarnings(context: BuildContext, { scripts = {} }: PackageJson): Generator<string> {
+  const command = [scripts.prestart, scripts.start]
+    .join(" ")
+    .replace(/\brun ([\w:-]+)/g, (all, name: string) => `${all} ${scripts[name] ?? ""}`);
+  const served = servedDirectories.find(([pattern]) => pattern.test(command));
+  if (!served || /\bbuild\b/.test(command) || isInImage(context, `/${served[1]}`)) return;
+  const configs = globSync("{vite,astro,next,nuxt}.config.*", { cwd: context.dir });
+  const settings = [command, ...configs.map((name) => readBuildFile(join(context.dir, name)))];
+  if (settings.some((text) => OTHER_DIRECTORY.test(text))) return;
+  yield `${served[0].exec(command)![0]} serves ${served[1]}, which the image lacks: build it first, and check .dockerignore`;
+}
+
 /** Compares only with a range such as ^5.1.0 or ~5.1, which is how package managers write them. */
 function* versionWarnings({ dir }: BuildContext, { dependencies }: PackageJson): Generator<string> {
   for (const [name, range] of Object.entries(dependencies ?? {})) {
@@ -132,6 +162,13 @@ const isRootFileSystem = (dir: string): boolean =>
 export const isPackage = (dir: string): boolean =>
   existsSync(join(dir, "package.json")) && !isRootFileSystem(dir);
 
+/** The templates of Hono and Elysia have only a dev script, which watches the sources. */
+function scriptFromDev({ scripts }: PackageJson): string {
+  const dev = scripts?.dev;
+  if (typeof dev !== "string") return "bun index.ts";
+  return dev.startsWith("bun ") ? dev.replace(/ --(hot|watch)(?= |$)/g, "") : "bun run dev";
+}
+
 /**
  * For sources that `openProject` does not accept: why their image cannot run them, and the remedy.
  * Undefined for any other directory.
@@ -143,11 +180,12 @@ export function whyNoCommand(context: BuildContext): string | undefined {
   if (deno)
     return `kubun has no image for the tasks of ${deno}, so this one has no Deno and no command. Add a Dockerfile with FROM denoland/deno, or a package.json with a start script for Bun`;
   if (!isPackage(dir)) return undefined;
-  const member = membersOf(context, readPackageJson(join(dir, "package.json")) ?? {})
+  const manifest = readPackageJson(join(dir, "package.json")) ?? {};
+  const member = membersOf(context, manifest)
     .sort()
     .find((path) => readPackageJson(join(dir, path, "package.json"))?.scripts?.start);
-  const script = member ? `bun run --cwd ${member.slice(1)} start` : "bun index.ts";
-  return `package.json has no start script, so the image has only these files, and no Bun. To run them, add one such as "start": "${script}"`;
+  const script = member ? `bun run --cwd ${member.slice(1)} start` : scriptFromDev(manifest);
+  return `package.json has no start script, so the image has only these files, and no Bun. To run them, add one such as "start": ${JSON.stringify(script)}`;
 }
 
 /**
@@ -169,6 +207,7 @@ export function openProject(dir: string): Project | undefined {
   const lines = ["FROM kubun.dev/bun", "WORKDIR /app", ...copies, 'CMD ["bun", "run", "start"]'];
   const warnings = [
     ...startWarnings(context, manifest),
+    ...outputWarnings(context, manifest),
     ...versionWarnings(context, manifest),
     ...linkWarnings(context),
   ];

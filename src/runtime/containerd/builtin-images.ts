@@ -55,6 +55,15 @@ async function provide(socket: string, name: string): Promise<string> {
   }
 }
 
+export async function isContainerd(socket: string): Promise<boolean> {
+  const channel = connect({ unix: socket });
+  try {
+    return (await createClient(RuntimeService, channel).version({})).runtimeName === "containerd";
+  } finally {
+    await channel.close();
+  }
+}
+
 /** Calls take turns, because two imports of one image would share their scratch directory. */
 let lastCall: Promise<unknown> = Promise.resolve();
 

@@ -22,6 +22,7 @@ import { compressionOfFile } from "./compression.ts";
 import type { LayerLease } from "./layer-store.ts";
 import {
   digestHex,
+  type ImageConfig,
   isIndex,
   isManifest,
   isSha256,
@@ -293,10 +294,13 @@ async function openArchive(file: string, directory: string): Promise<ArchiveFile
   return inPlace ?? filesInDirectory(directory, await runInThread("extract", { file, directory }));
 }
 
-/** The ID of an archive's first image. `directory` is for extracting a compressed archive. */
-export async function idOfArchive(file: string, directory: string): Promise<string> {
+/** Describes an archive's first image. `directory` is for extracting a compressed archive. */
+export async function inspectArchive(
+  file: string,
+  directory: string,
+): Promise<{ id: string; config: ImageConfig }> {
   const [first] = readImages(new Archive(await openArchive(file, directory)), ["image"]);
-  return digestOf(first!.image.configBytes!);
+  return { id: digestOf(first!.image.configBytes!), config: first!.image.config };
 }
 
 /**

@@ -41,6 +41,9 @@ export function sizeReplacements(
   return result;
 }
 
+export const totalSize = (replacements: readonly (SizedReplacement | undefined)[]): number =>
+  replacements.reduce((sum, each) => sum + (each?.size ?? 0), 0);
+
 export const replacementAnnotations = (replaced?: SizedReplacement): Record<string, string> =>
   replaced ? { [NAME]: replaced.name, [TIME]: replaced.time, [SIZE]: String(replaced.size) } : {};
 

@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { decodeManifest } from "../../api/codec/image-manifest.ts";
-import { MediaType } from "../../api/rules/image-manifest.ts";
+import { digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -21,20 +21,45 @@ import { errorMessage } from "../model/errors.ts";
 import { ctrNames } from "../settings.ts";
 import type { ImageTarget } from "./target.ts";
 
+const runCtr = (socket: string, ...args: string[]): Promise<string> =>
+  mustRun([
+    ctrNames.find((name) => which(name)) ?? "ctr",
+    "--address",
+    socket,
+    "--namespace",
+    "k8s.io",
+    ...args,
+  ]);
+
+/** The names of an image's snapshots (image-spec, config.md, "Layer ChainID"). */
+function chainIdsOf(diffIds: readonly string[]): string[] {
+  const chain: string[] = [];
+  for (const id of diffIds) chain.push(chain.length > 0 ? digestOf(`${chain.at(-1)} ${id}`) : id);
+  return chain;
+}
+
+/**
+ * Bytes of the unpacked layers that some images have, and the others lack. Each image is given as
+ * its diff IDs.
+ */
+export async function exclusiveSize(
+  socket: string,
+  images: readonly string[][],
+  others: readonly string[][],
+): Promise<number> {
+  const shared = new Set(others.flatMap(chainIdsOf));
+  const own = new Set(images.flatMap(chainIdsOf)).difference(shared);
+  if (own.size === 0) return 0;
+  const table = await runCtr(socket, "snapshots", "usage", "-b", ...own);
+  const sizes = Array.from(table.matchAll(/^sha256:\w+ +(\d+)/gm), ([, size]) => Number(size));
+  return sizes.reduce((sum, size) => sum + size, 0);
+}
+
 /** Implements image import, export and base image lookup by running `ctr`. */
 export function containerdImages(
   socket: string,
 ): Pick<ImageTarget, "import" | "base" | "export" | "transfers"> {
-  const ctr = (...args: string[]) =>
-    mustRun([
-      ctrNames.find((name) => which(name)) ?? "ctr",
-      "--address",
-      socket,
-      "--namespace",
-      "k8s.io",
-      "images",
-      ...args,
-    ]);
+  const ctr = (...args: string[]) => runCtr(socket, "images", ...args);
   async function exportImage(name: string, dir: string): Promise<ExportedImage> {
     const full = normalizeReference(name);
     if (!(await ctr("list", "--quiet", `name==${full}`)).includes(full))

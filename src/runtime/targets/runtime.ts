@@ -18,8 +18,8 @@ import type { SharingOptions } from "../images/sharing.ts";
 import type { ImageRecord } from "../images/store.ts";
 import { hasAnyBundle } from "../model/bundles.ts";
 import * as layout from "../model/layout.ts";
-import { replacementOf } from "../model/replaced-image.ts";
-import { containerdImages } from "./containerd.ts";
+import { replacementOf, totalSize } from "../model/replaced-image.ts";
+import { containerdImages, exclusiveSize } from "./containerd.ts";
 import { exportRepacked, originOf } from "./export.ts";
 import type { ImageTarget, Login } from "./target.ts";
 
@@ -127,6 +127,7 @@ export async function remoteTarget(
       const images = createClient(Images, channel);
       return {
         ...common,
+        replacedSize: async () => totalSize((await common.list()).map(({ replaced }) => replaced)),
         async import(file, names) {
           // Resolve symlinks here: a node with a separate root directory would resolve an absolute
           // symlink inside that root.
@@ -174,7 +175,20 @@ export async function remoteTarget(
         },
       };
     }
-    if (runtimeName === "containerd") return { ...common, ...containerdImages(socket) };
+    /** containerd keeps no former names, so this counts the images that have neither tag nor digest. */
+    const replacedSize = async (): Promise<number> => {
+      const { images } = await cri.listImages({});
+      const nameless = images.filter((i) => i.repoTags.length + i.repoDigests.length === 0);
+      if (nameless.length === 0) return 0;
+      const layersOf = (some: typeof images): Promise<string[][]> =>
+        Promise.all(
+          some.map(async ({ id }) => (await inspect(id))?.imageSpec.rootfs.diff_ids ?? []),
+        );
+      const named = images.filter((image) => !nameless.includes(image));
+      return await exclusiveSize(socket, await layersOf(nameless), await layersOf(named));
+    };
+    if (runtimeName === "containerd")
+      return { ...common, ...containerdImages(socket), replacedSize };
     throw new Error(
       `images can't be imported into ${runtimeName}: use the tools that come with it`,
     );
@@ -215,6 +229,7 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
   }
   return {
     import: async (file, names) => (await importArchive(store, file, names)).flatMap((i) => i.tags),
+    replacedSize: async () => totalSize([...store.replacements().values()]),
     async list() {
       const replacements = store.replacements();
       return store

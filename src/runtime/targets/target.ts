@@ -53,4 +53,6 @@ export interface ImageTarget extends NodeImages {
   /** Returns an image as a base for FROM. `scratch` is a temporary directory. */
   base(name: string, scratch: string): Promise<BaseImage>;
   export(name: string, options: ExportOptions): Promise<ExportedImage>;
+  /** Bytes of the layers that only replaced images have. */
+  replacedSize(): Promise<number>;
 }

@@ -1,0 +1,54 @@
+// @integration
+import { expect, test } from "bun:test";
+import { Client } from "../../client/client.ts";
+import { applyManifests } from "../../client/manifests.ts";
+import { startApiServer } from "../../testing/api-server.ts";
+import { neededImageWarnings } from "./needed.ts";
+
+const idOf = (digit: string): string => `sha256:${digit.repeat(64)}`;
+
+test("a removed image that a template, a rollback or a volume names gets a warning", async () => {
+  await using server = await startApiServer();
+  using client = await Client.connect("test", { kubeconfig: server.kubeconfig });
+  const manifests = `
+    apiVersion: apps/v1
+    kind: ReplicaSet
+    metadata: {name: old}
+    spec:
+      replicas: 0
+      selector: {matchLabels: {app: a}}
+      template: {metadata: {labels: {app: a}}, spec: {containers: [{name: a, image: "${idOf("1")}"}]}}
+    ---
+    apiVersion: batch/v1
+    kind: CronJob
+    metadata: {name: nightly}
+    spec:
+      schedule: "0 0 * * *"
+      jobTemplate:
+        spec:
+          template:
+            spec:
+              restartPolicy: Never
+              containers: [{name: a, image: "job:1"}, {name: b, image: "Not A Name"}]
+              volumes: [{name: data, image: {reference: data}}]
+    ---
+    apiVersion: apps/v1
+    kind: ControllerRevision
+    metadata: {name: db-1}
+    revision: 1
+    data: {spec: {template: {spec: {containers: [{name: a, image: "db:1"}]}}}}
+  `;
+  await applyManifests(client.transport, manifests, { fieldManager: "test" });
+  const removed = ["", "job:1", "data:latest", "db:1", "db:0"].map((name, i) => ({
+    id: idOf(String(i + 1)),
+    names: name ? [`docker.io/library/${name}`] : [],
+    size: 0,
+  }));
+  const warnings = await neededImageWarnings(client.transport, removed);
+  expect(warnings.map((text) => text.split(",")[0])).toEqual([
+    "the CronJob default/nightly names job:1",
+    "the CronJob default/nightly names data",
+    `the ReplicaSet default/old names ${idOf("1")}`,
+    "the ControllerRevision default/db-1 names db:1",
+  ]);
+});
