@@ -55,7 +55,7 @@ export async function neededImageWarnings(
 ): Promise<string[]> {
   const warnings = new Map<string, string>();
   for (const of of workloads)
-    for (const object of (await api.list(of, { resourceVersion: "0" })).items)
+    for (const object of (await api.list(of)).items)
       for (const name of imagesOf(of, object)) {
         const image = removed.find((each) => isNameOf(each, name));
         if (!image || warnings.has(image.id)) continue;

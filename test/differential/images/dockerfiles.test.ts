@@ -60,8 +60,9 @@ test.skipIf(lacks(...needsEngines("docker-26")))(
       )
         found = [{ path: "outcome", ours: outcome(ours), upstream: outcome(upstream) }];
       findings.add(`Case ${n}`, input, found);
-      // The built-in builder shows no steps.
-      counts[upstream.code !== 0 ? "invalid" : ours.stderr === "" ? "builtIn" : "passedOn"]++;
+      // The built-in builder shows no steps, only warnings.
+      const steps = ours.stderr.replace(/^Warning: .*\n/gm, "");
+      counts[upstream.code !== 0 ? "invalid" : steps === "" ? "builtIn" : "passedOn"]++;
       rmSync(context, { recursive: true });
     }
     console.log(

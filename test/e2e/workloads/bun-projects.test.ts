@@ -135,3 +135,14 @@ test("a rebuild has each edit, also after the node has lost the dependencies' la
   await build();
   expect(await outputOf()).toBe("RAN again");
 });
+
+test("prune warns about an image that only a pod template names", async () => {
+  write("unused.ts", "");
+  await image("build", project, "-t", "idle:1");
+  await cluster.kubectl(["create", "deployment", "idle", "--image=idle:1", "--replicas=0"]);
+  const { code, stderr } = await image("prune", "--all");
+  expect([code, stderr]).toEqual([
+    0,
+    expect.stringContaining("Deployment default/idle names idle:1"),
+  ]);
+});
