@@ -62,7 +62,7 @@ export const lines = {
   powerOff: onDev("hosts stop", "none", refused(ONE_HOST)),
   powerOn: onDev("hosts start", "none", refused(ONE_HOST)),
   remove: onDev("machines remove", "none", refused(/no machine named/)),
-  recover: onDev("machines recover", "", refused(/only etcd member|has no other|--force/)),
+  recover: onDev("machines recover", "", refused(/does not have several control plane/)),
   leave: onDev("leave", "", refused(/a cluster of its own/)),
   join: { command: "join", args: `--data-dir ${DEV}`, refusal: /of its own|needs a URL/ },
 } as const satisfies Record<string, Line>;
