@@ -46,7 +46,13 @@ export const lines = {
   purge: onDev("down", "--purge", { to: "absent" }),
   restore: onDev("restore", "seed.backup", { from: "absent", to: "stopped" }),
   cloneInto: { command: "clone", args: "seed dev", from: "absent", to: "running" },
-  cloneFrom: { command: "clone", args: "dev copy --start=false", from: "running" },
+  // It looks at its source once before it waits for it.
+  cloneFrom: {
+    command: "clone",
+    args: "dev copy --start=false",
+    from: "running",
+    refusal: /partly deleted/,
+  },
   backup: onDev("backup", "dev.backup"),
   rotate: onDev("rotate", "--grace-period 0"),
   repair: onDev("store repair", "", { from: "stopped", refusal: /stop it first/ }),
@@ -98,8 +104,12 @@ const POD = `kubectl run web --image ${IMAGE} --image-pull-policy Never --comman
   --overrides '{"spec": {"terminationGracePeriodSeconds": 1}}' -- /busybox sleep 9999
   kubectl wait pod web --for=condition=Ready --timeout=120s`;
 
-/** Everything of a cluster that runs. The seed and the copy never do. */
-const RUNNING_PARTS = `pgrep -af -- '--data-dir=/var/lib/kubun/clusters/de[v]' || true
+/**
+ * Everything of a cluster that runs. The seed and the copy never do. A process that a refused
+ * command has preloaded exits once it has loaded its code.
+ */
+const RUNNING_PARTS = `for i in $(seq 600); do pgrep -f -- '--preloa[d]' >/dev/null || break; sleep 0.05; done
+  pgrep -af -- '--data-dir=/var/lib/kubun/clusters/de[v]' || true
   pgrep -a -x conmon -r S || true
   ip -o link | grep -vE '^[0-9]+: (lo|eth0)[:@]' || true
   ip netns; nft list tables; grep kubun/clusters /proc/mounts || true
