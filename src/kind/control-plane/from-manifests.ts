@@ -3,7 +3,7 @@
 // kubelet nor ends with it. The kubelet runs a placeholder container for each built-in component.
 
 import { hash } from "node:crypto";
-import { type FSWatcher, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { gatesOf } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -21,7 +21,7 @@ import { logger } from "../../platform/log.ts";
 import { isProcessAlive } from "../../platform/process.ts";
 import { addHostAliases } from "../../platform/runtime/lookup.ts";
 import { realClock, type Timer } from "../../platform/time/clock.ts";
-import { watchDirectory } from "../../platform/watch-directory.ts";
+import { type DirectoryWatcher, watchDirectory } from "../../platform/watch-directory.ts";
 import { type ContainerRecord, recordsDir } from "../built-in/container.ts";
 import {
   builtInComponentOf,
@@ -87,7 +87,7 @@ class ManifestPlane {
   readonly #pods = new Map<string, core.Pod>();
   /** What each unit was last started for: see `#keyOf`. */
   readonly #keys = new Map<ControlPlaneComponent, string>();
-  #watcher: FSWatcher | undefined;
+  #watcher: DirectoryWatcher | undefined;
   #reconciling: Promise<unknown> = Promise.resolve();
   #retryTimer: Timer | undefined;
   #isFollowing = false;

@@ -1,7 +1,7 @@
 // Static pods (staticPodPath). Each runs while its manifest file exists, and appears in the API as
 // a mirror pod.
 
-import type { FSWatcher, Stats } from "node:fs";
+import type { Stats } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { FeatureGates } from "../../api/features/gates.ts";
@@ -9,7 +9,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
-import { watchDirectory } from "../../platform/watch-directory.ts";
+import { type DirectoryWatcher, watchDirectory } from "../../platform/watch-directory.ts";
 import { fullNameOf, MAX_MANIFEST_SIZE, PodSet, type PodSink } from "./pod-set.ts";
 import { CHECK_FREQUENCY } from "./settings.ts";
 
@@ -51,7 +51,7 @@ export class StaticPods {
   /** By path, so that the periodic read parses no file again. */
   #valid = new Map<string, ValidFile>();
   #errors = new Map<string, Error>();
-  #watcher: FSWatcher | undefined;
+  #watcher: DirectoryWatcher | undefined;
   /** The inode and creation time of what is watched. A replaced path needs another watcher. */
   #watched: string | undefined;
   #timer: Timer | undefined;

@@ -48,8 +48,6 @@ const REGISTRATION_TIMEOUT = 10_000;
 const RETRY_DELAY = 10_000;
 /** Milliseconds to wait for one plugin's registration before moving on to the next plugin. */
 const MAX_DELAY = 5000;
-/** Milliseconds from a change of the directory to a second scan. */
-const SETTLE_DELAY = 100;
 
 interface RegisteredSocket {
   /** Identifies the socket file. A new socket at the same path is a new plugin. */
@@ -90,7 +88,6 @@ export class PluginRegistry {
   readonly #leaving = new Set<{ type: string; name: string }>();
   #watcher: { close(): void } | undefined;
   #timer: Timer | undefined;
-  #settleTimer: Timer | undefined;
   #scanning: Promise<void> | undefined;
   #rescanPending = false;
   #stopped = false;
@@ -103,7 +100,7 @@ export class PluginRegistry {
   async start(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o750 });
     try {
-      this.#watcher = watchDirectory(this.#dir, () => this.#directoryChanged());
+      this.#watcher = watchDirectory(this.#dir, () => void this.rescan());
     } catch (error) {
       // The inotify watch limit may be exhausted.
       this.#o.log.warn(
@@ -118,14 +115,6 @@ export class PluginRegistry {
     this.#stopped = true;
     this.#watcher?.close();
     this.#timer?.cancel();
-    this.#settleTimer?.cancel();
-  }
-
-  /** Bun drops an event that follows another for the same name at once, as when a plugin restarts. */
-  #directoryChanged(): void {
-    void this.rescan();
-    this.#settleTimer?.cancel();
-    this.#settleTimer = this.#o.clock.after(SETTLE_DELAY, () => void this.rescan(), UNREF);
   }
 
   /** Registers new sockets and unregisters removed ones. */

@@ -127,7 +127,6 @@ class Attachment {
     const { pods, uid, container } = this.#input;
     const source = {
       path: container.logPath,
-      clock: this.#input.context.clock,
       running: () => this.#expectsMore(),
       onChange: (fn: () => void) => {
         this.#wakers.add(fn);

@@ -1,9 +1,7 @@
 // Reads, tails and follows container log files (upstream's pkg/kubelet/kuberuntime/logs).
-import type { FSWatcher } from "node:fs";
 import { type FileHandle, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
-import { watchDirectory } from "../../platform/watch-directory.ts";
+import { type DirectoryWatcher, watchDirectory } from "../../platform/watch-directory.ts";
 import { openLog } from "../cri/log-file.ts";
 import { type LogLine, parseLogLines } from "../cri/log-format.ts";
 import { LineJoiner } from "../cri/log-lines.ts";
@@ -26,52 +24,34 @@ export interface LogSource {
   running(): boolean;
   /** Calls back when the container's state may have changed. Returns an unsubscribe function. */
   onChange(fn: () => void): () => void;
-  clock?: Clock;
 }
 
 const BLOCK = 65_536;
 const NEWLINE = 0x0a;
 
-/**
- * Bun's watcher drops events that closely follow another for the same file, so readers poll briefly
- * after each event. In milliseconds.
- */
-const COALESCING_WINDOW = 50;
-const POLL_INTERVAL = 4;
-
 /** Wakes a reader when a directory or a container changes. */
 class Waker {
   #wake: (() => void) | undefined;
   #pending = false;
-  #lastEventAt = Number.NEGATIVE_INFINITY;
-  readonly #clock: Clock;
-  readonly #watcher: FSWatcher;
+  readonly #watcher: DirectoryWatcher;
   readonly #unsubscribe: () => void;
 
   /** @param path the log file itself, to which `source.path` may be a link */
   constructor(source: LogSource, path: string, signal: AbortSignal) {
-    this.#clock = source.clock ?? realClock;
     const fire = () => {
       this.#pending = true;
       this.#wake?.();
     };
-    this.#watcher = watchDirectory(dirname(path), () => {
-      this.#lastEventAt = this.#clock.elapsed();
-      fire();
-    });
+    this.#watcher = watchDirectory(dirname(path), fire);
     this.#unsubscribe = source.onChange(fire);
     signal.addEventListener("abort", fire, { once: true });
   }
 
   async wait(): Promise<void> {
-    let timer: Timer | undefined;
     if (!this.#pending)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        if (this.#clock.elapsed() - this.#lastEventAt < COALESCING_WINDOW)
-          timer = this.#clock.after(POLL_INTERVAL, resolve);
       });
-    timer?.cancel();
     this.#wake = undefined;
     this.#pending = false;
   }

@@ -147,7 +147,6 @@ export async function containerLogs(
     );
   const source = {
     path,
-    clock: context.clock,
     running: () => find()?.state === "running",
     onChange: (fn: () => void) => pods.onRuntimeChange(uid, fn),
   };

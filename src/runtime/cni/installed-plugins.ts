@@ -3,7 +3,6 @@
 // mount namespace that has the node's directories at the standard paths.
 import {
   chmodSync,
-  type FSWatcher,
   lstatSync,
   mkdirSync,
   readdirSync,
@@ -17,7 +16,7 @@ import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
-import { watchDirectory } from "../../platform/watch-directory.ts";
+import { type DirectoryWatcher, watchDirectory } from "../../platform/watch-directory.ts";
 import { isProvided, type ProvidedPluginsOptions, providePlugins } from "./provided-plugins.ts";
 
 export interface InstalledPluginsOptions extends ProvidedPluginsOptions {
@@ -59,7 +58,7 @@ export class InstalledPlugins {
   readonly #launcher: string;
   /** The previous target of each link that now points to the launcher, by plugin name. */
   readonly #previousTargets = new Map<string, string | undefined>();
-  #watcher: FSWatcher | undefined;
+  #watcher: DirectoryWatcher | undefined;
   #server: HttpServer | undefined;
 
   constructor(options: InstalledPluginsOptions) {

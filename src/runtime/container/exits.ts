@@ -1,17 +1,9 @@
 // Watches conmon's exit files with inotify. The files persist, so exits during runtime downtime are
 // found too. A copy in memory keeps a full disk from turning finished work into a failure.
-import {
-  existsSync,
-  type FSWatcher,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { detachMount, MountFlag, mount } from "../../platform/linux/mount.ts";
-import { watchDirectory } from "../../platform/watch-directory.ts";
+import { type DirectoryWatcher, watchDirectory } from "../../platform/watch-directory.ts";
 import * as layout from "../model/layout.ts";
 
 export interface ExitFile {
@@ -42,7 +34,7 @@ export class ExitWatcher {
   readonly #paths: layout.RuntimePaths;
   readonly #dir: string;
   readonly #onExit: (id: string) => void;
-  #watcher: FSWatcher | undefined;
+  #watcher: DirectoryWatcher | undefined;
 
   /** `onExit` may be called more than once for a container. */
   constructor(paths: layout.RuntimePaths, onExit: (id: string) => void) {
