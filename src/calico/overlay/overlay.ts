@@ -230,9 +230,19 @@ export class Overlay {
     const settings = this.#encryptionOf(family);
     const { lister } = this.#informers.for(nodes);
     const pools = this.#podPools.filter((pool) => pool.family === family);
+    const disabledPools = this.#validPools()
+      .filter(({ spec }) => spec.disabled)
+      .map(({ spec }) => parseNetwork(spec.cidr));
+    const wireguard = this.#wireguard[family];
     if (settings)
-      return this.#wireguard[family].enable(settings, lister.list(), pools, nodeNetworks, problems);
-    await this.#wireguard[family].disable(lister.get(this.#o.nodeName));
+      return wireguard.enable(
+        settings,
+        lister.list(),
+        { pools, disabledPools },
+        nodeNetworks,
+        problems,
+      );
+    await wireguard.disable(lister.get(this.#o.nodeName));
     return [];
   }
 

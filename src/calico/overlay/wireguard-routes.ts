@@ -27,6 +27,11 @@ export interface WireGuardNetwork {
   hosts: readonly WireGuardHost[];
   /** The CIDRs of the IPPools that pods get their addresses from. */
   pools: readonly Network[];
+  /**
+   * Those of `pools` that get no new blocks. Such a pool may stand for an outside network, to exempt
+   * it from outgoing NAT, so only its blocks are routed.
+   */
+  disabledPools: readonly Network[];
   nodeNetworks: readonly NodeNetwork[];
   port: number;
   /** The persistent keepalive interval, in seconds. */
@@ -45,6 +50,9 @@ export interface WireGuardPlan {
   problems: string[];
 }
 
+/** For Felix, a key of zeros means none. */
+const isKey = (text: string): boolean => WIREGUARD_KEY_PATTERN.test(text) && !/^A+=$/.test(text);
+
 /**
  * Computes the peers and routes. Pods on a node with no public key are unreachable, whereas
  * upstream Felix sends to them unencrypted.
@@ -53,20 +61,25 @@ export function wireguardPlan({
   self,
   hosts,
   pools,
+  disabledPools,
   nodeNetworks,
   port,
   keepalive,
 }: WireGuardNetwork): WireGuardPlan {
   const table: RouteTable = new Map(pools.map((pool) => [formatNetwork(pool), "unreachable"]));
+  for (const pool of disabledPools) table.delete(formatNetwork(pool));
   const plan: WireGuardPlan = { peers: [], table, problems: [] };
   const byHost = Map.groupBy(nodeNetworks, ({ host }) => host);
   const byKey = Map.groupBy(hosts, ({ publicKey }) => publicKey);
-  for (const { name, address, publicKey = "" } of hosts) {
+  const byName = new Map(hosts.map((host) => [host.name, host]));
+  // A node may have blocks, but no address of this family.
+  for (const name of new Set([...byName.keys(), ...byHost.keys()])) {
+    const { address, publicKey = "" } = byName.get(name) ?? {};
     const cidrs = [
       ...new Set((byHost.get(name) ?? []).map(({ network }) => formatNetwork(network))),
     ];
     const isPeer =
-      name !== self && WIREGUARD_KEY_PATTERN.test(publicKey) && byKey.get(publicKey)!.length === 1;
+      address && name !== self && isKey(publicKey) && byKey.get(publicKey)!.length === 1;
     for (const cidr of cidrs)
       table.set(cidr, name === self ? "throw" : isPeer ? "unicast" : "unreachable");
     if (isPeer)
@@ -77,7 +90,7 @@ export function wireguardPlan({
         keepalive,
         allowedIPs: cidrs,
       });
-    else if (name !== self && cidrs.length > 0)
+    else if (address && name !== self && cidrs.length > 0)
       plan.problems.push(
         `no route to the pods of node ${name}: it has not published a WireGuard key of its own`,
       );

@@ -27,6 +27,7 @@ import {
   type RouteTable,
   tableChanges,
   type WireGuardHost,
+  type WireGuardNetwork,
   wireguardPlan,
 } from "./wireguard-routes.ts";
 
@@ -181,7 +182,7 @@ export class WireGuard {
   async enable(
     settings: WireGuardSettings,
     nodes: readonly core.Node[],
-    pools: readonly Network[],
+    { pools, disabledPools }: Pick<WireGuardNetwork, "pools" | "disabledPools">,
     blocks: readonly NodeNetwork[],
     problems: string[],
   ): Promise<string[]> {
@@ -203,7 +204,14 @@ export class WireGuard {
     const nodeNetworks = [...blocks, ...nodeAddresses].filter(({ network }) =>
       pools.some((pool) => overlaps(pool, network)),
     );
-    const plan = wireguardPlan({ self: nodeName, hosts, pools, nodeNetworks, ...settings });
+    const plan = wireguardPlan({
+      self: nodeName,
+      hosts,
+      pools,
+      disabledPools,
+      nodeNetworks,
+      ...settings,
+    });
     problems.push(...plan.problems);
     const changes: string[] = [];
     try {
@@ -237,6 +245,8 @@ export class WireGuard {
     const { ipam, transport, table } = this.#options;
     if (
       (localNode && addressAnnotation(localNode, address)) ||
+      // Peers would keep encrypting for this key.
+      localNode?.metadata.annotations?.[`projectcalico.org/${key}`] ||
       (await rulesFor(this.#family, table)).length > 0
     ) {
       await ipam.releaseHandle(this.#handle);
