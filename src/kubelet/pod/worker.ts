@@ -8,6 +8,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { resizeEvaluationOf } from "../../api/rules/deferred-resize.ts";
 import { initAndRegularContainers, isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
+import { UNREF } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { cannotResume, computePodActions, type PodActions } from "../../pod/actions.ts";
 import type { PendingResize } from "../../pod/allocations.ts";
@@ -183,12 +184,24 @@ export class PodWorker {
 
   /** Terminates the pod on the kubelet's initiative. Its phase becomes Failed. */
   terminate(why: TerminationCause): void {
+    if (!this.#termination) this.#warnIfSlow(why.grace ?? gracePeriod(this.#pod));
     // A pod that has finished keeps its result.
     if (!isTerminalPhase(this.#phase)) this.#termination ??= why;
     this.#abort.abort();
     const seconds = (this.#termination ?? why).grace;
     if (seconds !== undefined) this.#stopper.shortenGrace(seconds);
     this.requestSync();
+  }
+
+  /** The timeout is that of upstream's killPodNow. */
+  #warnIfSlow(graceSeconds: number): void {
+    const check = (): void => {
+      if (this.#loop.isStopped || (this.#stage !== "running" && this.#stage !== "terminating"))
+        return;
+      const message = "Container runtime did not kill the pod within specified grace period.";
+      recorder(this.#ctx, this.#pod)("Warning", "ExceededGracePeriod", message);
+    };
+    this.#ctx.clock.after(Math.max(10, graceSeconds * 1.5) * 1000, check, UNREF);
   }
 
   /** Fails the pod's admission. Nothing is started. */

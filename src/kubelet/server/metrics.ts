@@ -9,6 +9,7 @@ import {
   type Sample,
 } from "../../platform/metrics.ts";
 import { startTimeMetric } from "../../platform/process-metrics.ts";
+import { isStaticPod } from "../../pod/labels.ts";
 import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import { recordedMetrics } from "../model/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
@@ -48,6 +49,8 @@ export function metricsText(
     if (rt.sandboxes.some((s) => s.ready)) running++;
     for (const c of rt.containers) states.set(c.state, (states.get(c.state) ?? 0) + 1);
   }
+  const desired = pods.desiredPods;
+  const staticPods = desired.filter(isStaticPod).length;
   const { pods: all, userNamespaced } = context.startCounts;
   return [
     metricFamily("kubelet_node_name", "The node's name. The count is always 1.", "gauge", [
@@ -69,7 +72,10 @@ export function metricsText(
       "kubelet_desired_pods",
       "The number of pods the kubelet is being instructed to run.",
       "gauge",
-      [[{ static: "" }, pods.pods.length]],
+      [
+        [{ static: "" }, desired.length - staticPods],
+        [{ static: "true" }, staticPods],
+      ],
     ),
     metricFamily(
       "kubelet_evictions",

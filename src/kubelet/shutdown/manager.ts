@@ -2,7 +2,7 @@
 // pkg/kubelet/nodeshutdown).
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { readJson, writeAtomic } from "../../platform/files.ts";
+import { readJson, writeDurable } from "../../platform/files.ts";
 import { systemBusPath } from "../../platform/linux/dbus/bus.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, UNREF, wait } from "../../platform/time/clock.ts";
@@ -156,7 +156,7 @@ export class NodeShutdown {
   #saveTimes(times: Times): void {
     this.#times = times;
     try {
-      writeAtomic(this.#file, JSON.stringify(times));
+      writeDurable(this.#file, JSON.stringify(times));
     } catch (error) {
       // The disk may be full, or read-only already.
       this.#o.log.warn("Failed to store graceful shutdown state", { err: error });
