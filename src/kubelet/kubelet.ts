@@ -384,7 +384,7 @@ export class Kubelet implements Component {
         (left, bytes) => left - bytes,
         memory - toBytes(nodeAllocatable.memory!),
       ),
-      devices: () => this.#plugins.devices.countsByNumaNode(),
+      devices: (which) => this.#plugins.devices.countsByNumaNode(which),
       isActive: (uid) => this.#pods?.isActive(uid) ?? false,
     });
   }
@@ -474,7 +474,10 @@ export class Kubelet implements Component {
         evictions: this.#housekeeping?.eviction.evictions ?? new Map(),
         shutdown: this.#shutdown?.times ?? { start: 0, end: 0 },
       }),
-      healthError: () => this.#runtimeError,
+      healthErrors: () => ({
+        syncloop: this.#runtimeError,
+        "device-plugin": this.#plugins.devices.healthError,
+      }),
       log: this.#log,
     });
   }

@@ -1,5 +1,6 @@
 // Builds the context that all pod workers share.
 
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -112,6 +113,10 @@ export function podContext(
       recorder(context, pod, container)("Warning", reason, message),
   });
   const relay = o.resolvConf === undefined ? o.hostDnsRelay : undefined;
+  const clusterDns = o.clusterDNS.filter((ip) => {
+    if (!isIP(ip)) log.warn("Ignoring an invalid clusterDNS IP", { ip });
+    return isIP(ip);
+  });
   const readHostDns = hostDns(o.resolvConf, relay !== undefined, log);
   const { memory, hugePages, info } = machine;
   const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: deps.cgroupDriver };
@@ -265,7 +270,7 @@ export function podContext(
     },
     version: o.kubernetesVersion,
     dns: () => ({
-      clusterDns: o.clusterDNS,
+      clusterDns,
       clusterDomain: o.clusterDomain,
       host: readHostDns(),
       hostIPs: context.hostIPs,

@@ -235,6 +235,24 @@ test("--manifest-url runs its pods, follows changes, and keeps them while it fai
     expect(await (await own.node.get(path)).text()).not.toContain("secret");
 });
 
+test("a file's pod starts once the URL no longer has one of its name", async () => {
+  let items = [manifest("a")];
+  const fetch = (): Response => Response.json({ kind: "PodList", items });
+  await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch });
+  await using own = await startMemoryNode({
+    staticPodURL: server.url.href,
+    httpCheckFrequency: 100,
+  });
+  const runs = (): number => own.runtime.calls.filter((call) => call === "run a-n1").length;
+  await until("the URL's pod runs", () => runs() === 1);
+  for (const name of ["a", "b"])
+    writeFileSync(join(own.node.manifests, name), JSON.stringify(manifest(name)));
+  await until("the files are read", () => own.runtime.calls.includes("start b-n1/c"));
+  expect(runs()).toBe(1);
+  items = [];
+  await until("the file's pod runs", () => runs() === 2);
+});
+
 test.each<[Partial<KubeletOptions>, number[]]>([
   [{ authorizationMode: "Webhook" }, [403, 401]],
   [{ authorizationMode: "AlwaysAllow" }, [200, 401]],

@@ -2,7 +2,9 @@
 import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { UNREF } from "../platform/time/clock.ts";
+import { isRunning } from "../pod/runtime-pod.ts";
 import { formatPod } from "../pod/title.ts";
+import { fullNameOf } from "./config/pod-set.ts";
 import { StaticPods } from "./config/static-pods.ts";
 import { UrlPods } from "./config/url-pods.ts";
 import type { MirrorPodReconciler } from "./mirrors.ts";
@@ -26,6 +28,9 @@ export class StaticPodSource {
   readonly #sources: { start(): Promise<void>; stop(): void }[] = [];
   /** By UID: the pods that `adaptPod` has changed, until the Node is registered. */
   #held: Map<string, coreV1.Pod> | undefined = new Map();
+  /** Each source has at most one pod of a name. */
+  readonly #byName = new Map<string, coreV1.Pod[]>();
+  readonly #waiting = new Set<coreV1.Pod>();
   #holdTimer: { cancel(): void } | undefined;
 
   constructor(options: StaticPodSourceOptions) {
@@ -71,7 +76,30 @@ export class StaticPodSource {
     for (const source of this.#sources) source.stop();
   }
 
+  /** As upstream, a pod waits while the other source has one of its name. */
   #put(pod: coreV1.Pod): void {
+    const { pleg, log } = this.#options.context;
+    const name = fullNameOf(pod);
+    const others = this.#byName.get(name) ?? [];
+    this.#byName.set(name, [...others, pod]);
+    // Earlier releases ran both, and an upgrade must not stop one.
+    if (others.length === 0 || isRunning(pleg.get(pod.metadata.uid!))) return this.#run(pod);
+    this.#waiting.add(pod);
+    log.warn("A file and the URL describe one static pod; the first one runs", { pod: name });
+  }
+
+  #delete(pod: coreV1.Pod): void {
+    const name = fullNameOf(pod);
+    const next = this.#byName.get(name)?.find((other) => other !== pod);
+    if (next) this.#byName.set(name, [next]);
+    else this.#byName.delete(name);
+    if (this.#waiting.delete(pod)) return;
+    this.#remove(pod);
+    if (next) this.#run(next);
+  }
+
+  #run(pod: coreV1.Pod): void {
+    this.#waiting.delete(pod);
     const adapted = this.#options.kubelet.adaptPod?.(pod) ?? pod;
     // Nothing waits for such a pod, so it leaves the CPU to the node's registration.
     if (adapted !== pod && this.#held) this.#held.set(pod.metadata.uid!, adapted);
@@ -79,7 +107,7 @@ export class StaticPodSource {
     this.#options.mirrors.putStatic(pod);
   }
 
-  #delete(pod: coreV1.Pod): void {
+  #remove(pod: coreV1.Pod): void {
     this.#held?.delete(pod.metadata.uid!);
     const { manager, mirrors } = this.#options;
     manager.delete(pod);

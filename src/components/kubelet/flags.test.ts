@@ -40,7 +40,7 @@ test.each<[object, object]>([
   [{ evictionHard: {} }, { evictionHard: { "memory.available": "0%" } }],
   [{ evictionHard: { "containerfs.available": "1Gi" } }, {}],
   [{ enforceNodeAllocatable: [] }, { enforceNodeAllocatable: [] }],
-  [{ resolvConf: "" }, { resolvConf: "/dev/null" }],
+  [{ resolvConf: "" }, { resolvConf: "" }],
   [
     { staticPodURLHeader: { a: ["1", "2"] } },
     {

@@ -69,7 +69,8 @@ function withImpliedFields(config: Config): Config {
     implied.evictionHard = { ...kubeletOptions.evictionHard.fallback, ...(evictionHard as object) };
   else if (isEmpty(evictionHard)) implied.evictionHard = { "memory.available": "0%" };
   if (isEmpty(config.enforceNodeAllocatable)) implied.enforceNodeAllocatable = ["none"];
-  if (config.resolvConf === "") implied.resolvConf = "/dev/null";
+  // An empty string would count as unset, and this list becomes an empty flag.
+  if (config.resolvConf === "") implied.resolvConf = [""];
   if ((!report || report === "0s") && config.nodeStatusUpdateFrequency)
     implied.nodeStatusReportFrequency = config.nodeStatusUpdateFrequency;
   if (headers)

@@ -19,9 +19,10 @@ import { readMachineInfo } from "./machine.ts";
 import { nodeOptions } from "./settings.ts";
 
 const target = { ...nodes, name: "n1" };
+const healthy = ["RuntimeReady", "NetworkReady"].map((type) => ({ type, status: true }));
 const cri = {
   runtime: {
-    status: async () => ({ runtimeHandlers: [] }),
+    status: async () => ({ status: { conditions: healthy }, runtimeHandlers: [] }),
     version: async () => ({ runtimeName: "test", runtimeVersion: "1" }),
     updateRuntimeConfig: () => Promise.reject(new RpcError(Code.Unimplemented, "no such call")),
   },
@@ -101,7 +102,7 @@ test.each([
   ["ContainerdHasNoDeprecationWarnings", "True"],
 ])("while the runtime's condition %s is false, Ready is %s", async (type, expected) => {
   const response = create(StatusResponseSchema, {
-    status: { conditions: [{ type, status: false }] },
+    status: { conditions: [...healthy.filter((c) => c.type !== type), { type, status: false }] },
   });
   using _status = spyOn(cri.runtime, "status").mockResolvedValue(response);
   await agent.update();

@@ -3,6 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
+import type { StatusResponse } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, formatRpcError, isDeadlineExceeded } from "../cri/client.ts";
 
 /**
@@ -18,10 +19,21 @@ const NETWORK_NOT_READY = "container runtime network not ready";
  * The CRI's required conditions, with the message for each. Others, such as
  * ContainerdHasNoDeprecationWarnings, only inform.
  */
-const requiredConditions: ReadonlyMap<string, string> = new Map([
-  ["RuntimeReady", "container runtime not ready"],
-  ["NetworkReady", NETWORK_NOT_READY],
-]);
+const requiredConditions = {
+  RuntimeReady: "container runtime not ready",
+  NetworkReady: NETWORK_NOT_READY,
+} as const;
+
+/** Returns upstream's message if a required condition is false or missing. */
+export function conditionProblem(
+  status: StatusResponse["status"],
+  type: keyof typeof requiredConditions,
+): string | undefined {
+  const found = status?.conditions.find((condition) => condition.type === type);
+  if (found?.status) return undefined;
+  const detail = found ? `${type}=false reason:${found.reason} message:${found.message}` : "<nil>";
+  return `${requiredConditions[type]}: ${detail}`;
+}
 
 export class RuntimeStatus {
   /** The runtime's reasons why the node is not ready. */
@@ -57,12 +69,9 @@ export class RuntimeStatus {
       ]);
       this.#lastResponse = this.#clock.elapsed();
       this.version = `${version.runtimeName}://${version.runtimeVersion}`;
-      this.problems = (status?.conditions ?? []).flatMap((c) => {
-        const what = requiredConditions.get(c.type);
-        return what && !c.status
-          ? `${what}: ${c.type}=false reason:${c.reason} message:${c.message}`
-          : [];
-      });
+      this.problems = (["RuntimeReady", "NetworkReady"] as const).flatMap(
+        (type) => conditionProblem(status, type) ?? [],
+      );
       this.handlers = runtimeHandlers.map(({ name, features: of }) => ({
         name,
         ...(of && {

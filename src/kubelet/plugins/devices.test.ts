@@ -208,7 +208,7 @@ test("an extended resource needs no plugin, unless a plugin provided it before",
 test("recovered devices are allocatable again, and those of a stopped plugin are not", async () => {
   await change(() => sendDevices(["Healthy", "Healthy", "Healthy"]));
   expect(devices.resources().allocatable).toEqual({ [RESOURCE]: "3" });
-  expect(devices.countsByNumaNode()).toEqual({ [RESOURCE]: { 0: 2, 1: 1 } });
+  expect(devices.countsByNumaNode("all")).toEqual({ [RESOURCE]: { 0: 2, 1: 1 } });
   active.clear();
   expect((await devices.allocate(...podRequesting("d", 1), [1]))?.ids).toEqual({
     [RESOURCE]: ["lamp1"],

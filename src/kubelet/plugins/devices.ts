@@ -91,6 +91,8 @@ const rpcFailed =
 export const devicesDir = (rootDir: string) => join(rootDir, "device-plugins");
 
 export class DeviceManager implements PluginHandler {
+  /** Set if the registration server has failed to start. */
+  healthError: string | undefined;
   readonly #o: DeviceManagerOptions;
   readonly #dir: string;
   readonly #plugins = new Map<string, Plugin>();
@@ -173,6 +175,8 @@ export class DeviceManager implements PluginHandler {
     try {
       this.#listener = await serveRegistration(this.#dir, (info) => this.register(info));
     } catch (error) {
+      this.healthError =
+        "device plugin registration gRPC server failed and no device plugins can register";
       this.#o.log.warn("Failed to start the device plugin registration server", {
         path: this.#dir,
         err: error,
@@ -274,11 +278,13 @@ export class DeviceManager implements PluginHandler {
   }
 
   /**
-   * Counts healthy devices per NUMA node, for resources whose devices all report their topology.
+   * Counts healthy devices per NUMA node.
+   * @param which how many of a resource's devices must report their topology
    */
-  countsByNumaNode(): Record<string, Record<number, number>> {
+  countsByNumaNode(which: "some" | "all"): Record<string, Record<number, number>> {
     const withTopology = [...this.#plugins].filter(
-      ([, { devices, nodes }]) => nodes.size > 0 && nodes.size === devices.size,
+      ([, { devices, nodes }]) =>
+        nodes.size > 0 && (which === "some" || nodes.size === devices.size),
     );
     return Object.fromEntries(
       withTopology.map(([name, { devices, nodes }]) => {

@@ -19,8 +19,7 @@ export function hostDns(
   let warned = false;
   return () => {
     try {
-      // The empty value of a configuration file arrives as /dev/null.
-      if (resolvConf === "" || resolvConf === "/dev/null") return undefined;
+      if (resolvConf === "") return undefined;
       if (resolvConf !== undefined) return parseResolvConf(readFileSync(resolvConf, "utf8"));
       const dns = inheritedDns(readText);
       if (hasOnlyLoopbackServers(dns) && !hasRelay && !warned)

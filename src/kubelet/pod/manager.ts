@@ -3,6 +3,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
+import { Backoff } from "../../platform/time/backoff.ts";
 import { every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import {
@@ -64,6 +65,8 @@ export class PodManager {
   /** Their resources count as free, even if they fail to stop. */
   readonly #preempted = new WeakSet<PodWorker>();
   #timer: Timer | undefined;
+  #orphanRetry: Timer | undefined;
+  readonly #orphanBackoff = new Backoff({ initial: 500, max: HOUSEKEEPING_PERIOD });
 
   constructor(options: PodManagerOptions) {
     this.#o = options;
@@ -426,6 +429,7 @@ export class PodManager {
     this.#returned.clear();
     this.#successors.clear();
     this.#timer?.cancel();
+    this.#orphanRetry?.cancel();
     this.#synced = false;
     await Promise.all([...this.#workers.values()].map((w) => w.stop()));
   }
@@ -456,10 +460,24 @@ export class PodManager {
     const { pleg, volumes } = this.#o.context;
     for (const uid of await volumes.podUidsOnDisk()) {
       if (this.#workers.has(uid) || pleg.pods.has(uid)) continue;
-      await removeOrphaned(this.#o.context, uid).catch((error: unknown) =>
-        this.#o.log.error("Failed to remove orphaned pod directory", error, { uid }),
-      );
+      await removeOrphaned(this.#o.context, uid).catch((error: unknown) => {
+        this.#o.log.error("Failed to remove orphaned pod directory", error, { uid });
+        this.#retryOrphans();
+      });
     }
+  }
+
+  /** After a restart, the first attempt comes before the CSI and DRA drivers have registered. */
+  #retryOrphans(): void {
+    if (this.#orphanRetry || !this.#synced) return;
+    const retry = async (): Promise<void> => {
+      this.#orphanRetry = undefined;
+      if (this.#isCleaningUp) return this.#retryOrphans();
+      await this.#removeOrphans();
+      if (!this.#orphanRetry) this.#orphanBackoff.reset();
+    };
+    const { clock } = this.#o.context;
+    this.#orphanRetry = clock.after(this.#orphanBackoff.next(), () => void retry(), UNREF);
   }
 
   readonly #removingOrphans = new Set<string>();
@@ -482,6 +500,7 @@ export class PodManager {
       await removeOrphaned(context, rt.uid);
     } catch (error) {
       log.warn("Failed to remove orphaned pod", { uid: rt.uid, err: formatRpcError(error) });
+      this.#retryOrphans();
     } finally {
       this.#removingOrphans.delete(rt.uid);
       if (this.#successors.size > 0)

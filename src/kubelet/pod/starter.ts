@@ -16,6 +16,7 @@ import { formatRpcError } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";
 import { type ResolvedImage, WaitError } from "../images/manager.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
+import { conditionProblem } from "../node/runtime-status.ts";
 import type { Volume } from "../volumes/manager.ts";
 import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
@@ -87,9 +88,9 @@ async function checkUserNamespaceSupport(
 export async function checkNetworkReady(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   if (pod.spec.hostNetwork) return;
   const { status } = await ctx.cri.runtime.status({});
-  const network = status?.conditions.find(({ type }) => type === "NetworkReady");
-  if (!network || network.status) return;
-  const message = `network is not ready: container runtime network not ready: NetworkReady=false reason:${network.reason} message:${network.message}`;
+  const problem = conditionProblem(status, "NetworkReady");
+  if (!problem) return;
+  const message = `network is not ready: ${problem}`;
   recorder(ctx, pod)("Warning", "NetworkNotReady", message);
   throw new Error(message);
 }

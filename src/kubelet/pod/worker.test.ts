@@ -142,7 +142,7 @@ test("after a reboot, every old sandbox is stopped before a new one is created",
   Object.assign(context.cri.runtime, {
     stopPodSandbox: async ({ podSandboxId }: { podSandboxId: string }) =>
       stopped.push(podSandboxId),
-    status: async () => ({}),
+    status: async () => ({ status: { conditions: [{ type: "NetworkReady", status: true }] } }),
     runPodSandbox: () => new Promise(() => stoppedAtCreation.resolve([...stopped])),
   });
   const worker = new PodWorker(context, makePod(), () => {});
@@ -154,4 +154,18 @@ test("after a reboot, every old sandbox is stopped before a new one is created",
     clock.advance(200);
     await stopping;
   }
+});
+
+test("an eviction that outlasts its grace period records ExceededGracePeriod", async () => {
+  const { context, clock } = flakyNode();
+  const reasons: string[] = [];
+  context.events.event = (_object, _type, reason) => void reasons.push(reason);
+  const worker = new PodWorker(context, makePod(), () => {});
+  worker.pause();
+  worker.terminate({ reason: "Evicted", message: "", grace: 20 });
+  clock.advance(29_000);
+  expect(reasons).toEqual([]);
+  clock.advance(1000);
+  expect(reasons).toEqual(["ExceededGracePeriod"]);
+  await worker.stop();
 });

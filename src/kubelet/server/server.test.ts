@@ -3,6 +3,8 @@ import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text as textOf } from "node:stream/consumers";
+import { connect as connectTls } from "node:tls";
 import { componentInfo } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { Pki } from "../../cluster/credentials/pki.ts";
@@ -25,6 +27,8 @@ let ca: string;
 let admin: { cert: string; key: string };
 let untrusted: { cert: string; key: string };
 
+let healthErrors = {};
+
 /** A runtime whose exec echoes its request. */
 const exec = async ({
   cmd,
@@ -35,6 +39,7 @@ const exec = async ({
   stdout: boolean;
   stderr: boolean;
 }) => {
+  if (cmd[0] === "busy") throw new RpcError(Code.ResourceExhausted, "too many requests");
   const spec = { process: { env: [], args: [] } };
   const target = { id: "c1", bundle: dir, spec, runtime: new OciRuntime("/bin/echo", dir) };
   return {
@@ -74,7 +79,7 @@ beforeAll(async () => {
       { kubernetesVersion: "1.36", flags: { "max-pods": "110" } },
       [],
     ),
-    healthError: () => undefined,
+    healthErrors: () => healthErrors,
     log: logger("kubelet"),
   } as unknown as KubeletServerOptions);
 });
@@ -118,6 +123,25 @@ test.each([...httpVersions])(
     }
   },
 );
+
+test("a failed device-plugin check fails /healthz, unless it is excluded", async () => {
+  healthErrors = { "device-plugin": "no socket" };
+  try {
+    const paths = ["/healthz", "/healthz/syncloop", "/healthz?exclude=device-plugin"];
+    const responses = await Promise.all(paths.map((path) => get(path, admin)));
+    expect(responses.map(({ status }) => status)).toEqual([500, 200, 200]);
+  } finally {
+    healthErrors = {};
+  }
+});
+
+test("a runtime with too many streams gives 429 and Retry-After", async () => {
+  const socket = connectTls({ host: "127.0.0.1", port: server.port, ca, ...admin });
+  socket.write(
+    "POST /exec/ns/p/c?command=busy&output=1 HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\r\n",
+  );
+  expect(await textOf(socket)).toMatch(/^HTTP\/1.1 429 .*\r\nRetry-After: 60\r\n/s);
+});
 
 test("HEAD returns only the length, and unknown paths return 404", async () => {
   const head = await get("/pods", admin, "HEAD");

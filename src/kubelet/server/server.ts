@@ -24,7 +24,7 @@ import { cpuTimes, summary } from "../stats/summary.ts";
 import { Authorizer } from "./auth.ts";
 import { cadvisorMetrics } from "./cadvisor.ts";
 import { ClaimMetrics } from "./claim-metrics.ts";
-import { healthz } from "./healthz.ts";
+import { type HealthErrors, healthChecks, healthz } from "./healthz.ts";
 import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
 import { withIdleTimeout } from "./idle-timeout.ts";
 import { logMetrics } from "./log-metrics.ts";
@@ -51,8 +51,8 @@ export interface KubeletServerOptions {
   nativeHistograms?: readonly Histogram[] | undefined;
   /** Returns the eviction counts and shutdown times for the metrics. */
   nodeMetrics(): NodeMetrics;
-  /** Returns the reason why the kubelet is unhealthy, if it is. */
-  healthError(): string | undefined;
+  /** Returns the reasons why the kubelet is unhealthy, by check. */
+  healthErrors(): HealthErrors;
   /** Whether /logs/ takes queries. */
   logQuery?: boolean;
   handleImageRequest?: ((method: string, args: unknown) => Promise<object>) | undefined;
@@ -301,12 +301,10 @@ export class KubeletServer {
   }
 
   /** Returns what is wrong with the kubelet, if anything, and records the result. */
-  checkHealth(): string | undefined {
-    const healthError = this.options.healthError();
-    this.health.add("ping", "healthz", true);
-    this.health.add("log", "healthz", true);
-    this.health.add("syncloop", "healthz", healthError === undefined);
-    return healthError;
+  checkHealth(): HealthErrors {
+    const errors = this.options.healthErrors();
+    for (const name of healthChecks) this.health.add(name, "healthz", errors[name] === undefined);
+    return errors;
   }
 
   get port(): number {
@@ -414,6 +412,8 @@ export class KubeletServer {
       );
       const lines = [
         "Connection: close",
+        // A runtime's pending streams expire after a minute.
+        ...(code === 429 ? ["Retry-After: 60"] : []),
         "Content-Type: application/json",
         `Content-Length: ${Buffer.byteLength(text)}`,
       ];

@@ -5,6 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, every, type Timer, UNREF } from "../../platform/time/clock.ts";
+import type { AdmissionFailure } from "../../pod/admission.ts";
 import { isLive } from "../../pod/runtime-pod.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { Pleg } from "../cri/pleg.ts";
@@ -30,8 +31,8 @@ export interface TopologyOptions extends ReservationSettings {
   rootDir: string;
   cri: Cri;
   pleg: Pleg;
-  /** Healthy devices that report a NUMA node. */
-  devices(): NumaAmounts;
+  /** Healthy devices that report a NUMA node, of the resources in which some or all do. */
+  devices(which: "some" | "all"): NumaAmounts;
   /** Whether a pod still holds its assignment. */
   isActive(uid: string): boolean;
   log: Logger;
@@ -89,11 +90,16 @@ export class TopologyManager {
   }
 
   /** Assigns a pod's resources once. Returns the admission failure, if any. */
-  admit({ metadata, spec }: coreV1.Pod): { reason: string; message: string } | undefined {
+  admit({ metadata, spec }: coreV1.Pod): AdmissionFailure | undefined {
     const uid = metadata.uid!;
     if (this.#assigned.has(uid)) return undefined;
     this.#release();
-    const devices = this.#o.topologyManagerPolicy === "none" ? {} : this.#o.devices();
+    // Unlike upstream, devices without a topology remain usable when the others are taken.
+    return this.#assign(uid, spec, "some") && this.#assign(uid, spec, "all");
+  }
+
+  #assign(uid: string, spec: coreV1.PodSpec, which: "some" | "all"): AdmissionFailure | undefined {
+    const devices = this.#o.topologyManagerPolicy === "none" ? {} : this.#o.devices(which);
     const assignable = { ...this.assignable, amounts: { ...this.assignable.amounts, ...devices } };
     try {
       const assignment = assign(spec, assignable, [...this.#assigned.values()], this.#o);

@@ -69,6 +69,8 @@ export class RecordingRuntime {
    */
   keepsSandboxes = false;
   version = "1.0.0";
+  /** The conditions that it reports, all true. */
+  conditions = ["RuntimeReady", "NetworkReady"];
   onStart: ((container: Container) => void) | undefined;
   /** Answers ListContainerStats. */
   stats: (running: Container[]) => MessageInitShape<typeof pb.ContainerStatsSchema>[] = () => [];
@@ -218,7 +220,7 @@ export class RecordingRuntime {
       }),
       status: () => ({
         status: {
-          conditions: ["RuntimeReady", "NetworkReady"].map((type) => ({ type, status: true })),
+          conditions: this.conditions.map((type) => ({ type, status: true })),
         },
         runtimeHandlers: ["", RUNTIME_HANDLER].map((name) => ({ name, features })),
         features: { supplementalGroupsPolicy: true },

@@ -164,10 +164,6 @@ const metricDifferences: readonly Row<RegExp>[] = [
     reason: NOT_RECORDED,
   },
   {
-    difference: "The kubelet's `/healthz` has no check `device-plugin`.",
-    reason: "A kubelet that cannot serve the plugins' socket logs that, and goes on running pods.",
-  },
-  {
     difference: "The kubelet's error for a bad parameter of `/containerLogs` names the parameter.",
     reason: "Upstream has the same status code, and says only that the request is invalid.",
   },

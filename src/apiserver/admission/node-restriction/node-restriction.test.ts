@@ -25,8 +25,12 @@ import { eventually } from "../../../testing/until.ts";
 const of = (resource: string, group = "") => ({ group, version: "v1", resource });
 const team = { namespace: "team" };
 const log = logger("node-restriction-test");
+const conditions = ["RuntimeReady", "NetworkReady"].map((type) => ({ type, status: true }));
 const cri = {
-  runtime: { status: async () => ({ runtimeHandlers: [] }), version: async () => ({}) },
+  runtime: {
+    status: async () => ({ status: { conditions }, runtimeHandlers: [] }),
+    version: async () => ({}),
+  },
   image: { listImages: async () => ({ images: [] }) },
 } as unknown as Cri;
 

@@ -137,3 +137,13 @@ testBoth("a name means the new pod while one that was deleted by force stops", a
   expect(await ask(`GET ${LOGS}`)).toBe("200 new\n");
   expect(await ask("GET /pods")).not.toContain(old.metadata.uid!);
 });
+
+testBoth("/healthz has the check device-plugin", async (subject) => {
+  const [, ask] = await serve(subject);
+  await eventually(async () =>
+    expect(await ask("GET /healthz?verbose")).toBe(
+      "200 [+]ping ok\n[+]log ok\n[+]syncloop ok\n[+]device-plugin ok\nhealthz check passed\n",
+    ),
+  );
+  expect(await ask("GET /healthz/device-plugin")).toBe("200 ok");
+});

@@ -133,3 +133,21 @@ testBoth("an annotation does not make a pod of the API a static pod", async (sub
   await subject.api.delete(podTarget("p"), {});
   await until("its deletion", () => subject.pod("p").then(() => false, isNotFound));
 });
+
+testBoth("a URL's pod waits while a file has one of its name", async (subject) => {
+  const path = manifestsIn(subject);
+  writeFileSync(join(path, "s"), manifest({ name: "s" }, withImage("file:1")));
+  let items: unknown[] = [];
+  const fetch = (): Response => Response.json({ apiVersion: "v1", kind: "PodList", items });
+  await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch });
+  const side = await subject.start({
+    staticPodPath: path,
+    staticPodURL: server.url.href,
+    httpCheckFrequency: "1s",
+  });
+  const { metadata } = await runningMirror(subject, "s");
+  items = ["s", "t"].map((name) => JSON.parse(manifest({ name }, withImage(`url-${name}:1`))));
+  await runningMirror(subject, "t");
+  expect(runningImages(side, metadata.annotations![HASH]!)).toEqual(["file:1"]);
+  expect(side.runtime.sandboxCount).toBe(2);
+});

@@ -115,3 +115,25 @@ testBoth("a pod that a client sets to Failed keeps its message", async (subject)
     "by hand",
   ]);
 });
+
+testBoth("a runtime that omits a required condition is not ready", async ({ start, node }) => {
+  const { runtime } = await start();
+  runtime.conditions = ["RuntimeReady", "Other"];
+  await eventually(async () =>
+    expect((await node()).status!.conditions!.find(({ type }) => type === "Ready")).toMatchObject({
+      status: "False",
+      message: "container runtime network not ready: <nil>",
+    }),
+  );
+});
+
+testBoth("/dev/null is an empty resolv.conf, and clusterDNS has only IPs", async (subject) => {
+  const clusterDNS = ["dns.example", "10.96.0.10"];
+  const { runtime } = await subject.start({ resolvConf: "/dev/null", clusterDNS });
+  const serversOf = async (name: string, dnsPolicy: "Default" | "ClusterFirst") => {
+    const { uid } = (await subject.run({ name }, { dnsPolicy })).metadata;
+    return runtime.sandboxesOf(uid!)[0]!.config.dnsConfig!.servers;
+  };
+  expect(await serversOf("a", "Default")).toEqual([]);
+  expect(await serversOf("b", "ClusterFirst")).toEqual(["10.96.0.10"]);
+});
