@@ -68,7 +68,9 @@ export class LeaseExpirer {
       this.expiredCount++;
       this.#revoke(lease.id).catch((error: unknown) => {
         if (error instanceof Refused && error.reason === "lease-not-found") return;
-        if (this.#running)
+        // The alarm is reported by itself, and may last for days.
+        const isHalted = error instanceof Refused && error.reason === "corrupt";
+        if (this.#running && !isHalted)
           logger("etcd").error("Failed to revoke expired lease; will retry", error, {
             lease: lease.id.toString(16),
           });

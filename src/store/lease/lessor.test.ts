@@ -53,6 +53,14 @@ test("an expired lease cannot be renewed, and is requeued if its revocation fail
   expect(lessor.popExpired(5500, 10)).toEqual([lease]);
 });
 
+test("a revoked lease leaves nothing behind on a member that never expires any", () => {
+  const lessor = new Lessor();
+  const lease = lessor.grant(1n, 5, 0);
+  lessor.remove(1n);
+  lessor.requeue(lease, 500);
+  expect(lessor.nextExpiry()).toBeUndefined();
+});
+
 test("a restart resets every lease's TTL", () => {
   const lessor = new Lessor();
   const lease = lessor.grant(1n, 5, 0);

@@ -21,13 +21,20 @@ export interface Lease {
   readonly keys: Set<string>;
 }
 
+interface Deadline {
+  readonly at: number;
+  readonly lease: Lease;
+}
+
 export class Lessor {
   #leases = new Map<bigint, Lease>();
   /**
    * Ordered by the expiry at insertion. A renewed lease is pushed again when its stale entry
    * reaches the top of the heap.
    */
-  #heap = new Heap<{ at: number; lease: Lease }>((a, b) => a.at < b.at);
+  #heap = new Heap<Deadline>((a, b) => a.at < b.at);
+  /** Each lease's entry in the heap. A follower pops none, so a removal must delete it. */
+  #deadlines = new Map<Lease, Deadline>();
 
   /** Counters for metrics. */
   granted = 0;
@@ -63,7 +70,7 @@ export class Lessor {
     const lease: Lease = { id, ttl: granted, expiry: now + granted * 1000, keys: new Set() };
     this.#leases.set(id, lease);
     this.granted++;
-    this.#heap.push({ at: lease.expiry, lease });
+    this.requeue(lease, lease.expiry);
     return lease;
   }
 
@@ -88,12 +95,17 @@ export class Lessor {
   replaceWith(other: Lessor): void {
     this.#leases = other.#leases;
     this.#heap = other.#heap;
+    this.#deadlines = other.#deadlines;
   }
 
   /** The caller must delete the lease's keys. */
   remove(id: bigint): Lease | undefined {
     const lease = this.#leases.get(id);
-    if (this.#leases.delete(id)) this.revoked++;
+    if (!lease) return undefined;
+    this.#leases.delete(id);
+    this.#heap.delete(this.#deadlines.get(lease)!);
+    this.#deadlines.delete(lease);
+    this.revoked++;
     return lease;
   }
 
@@ -112,16 +124,18 @@ export class Lessor {
     ) {
       this.#heap.pop();
       const { lease } = top;
-      if (this.#leases.get(lease.id) !== lease) continue;
-      if (lease.expiry > now) this.#heap.push({ at: lease.expiry, lease });
+      if (lease.expiry > now) this.requeue(lease, lease.expiry);
       else found.push(lease);
     }
     return found;
   }
 
-  /** Schedules a retry after a failed revocation. */
+  /** Schedules the next check of a lease that is not in the heap, as after a failed revocation. */
   requeue(lease: Lease, at: number): void {
-    this.#heap.push({ at, lease });
+    if (this.#leases.get(lease.id) !== lease) return;
+    const deadline = { at, lease };
+    this.#deadlines.set(lease, deadline);
+    this.#heap.push(deadline);
   }
 
   /** The earliest time at which a lease may expire, in milliseconds. */

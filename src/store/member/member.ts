@@ -251,6 +251,7 @@ export class Member implements ConsensusHost {
   submit<C extends Command>(command: C, callbacks: ProposalCallbacks<ResultOf<C>>): void {
     const error = this.#proposalError();
     if (error) return callbacks.reject(error);
+    if (this.state.isHaltedByCorruption(command)) return callbacks.reject(new Refused("corrupt"));
     const data = encodeCommand(command, ENVELOPE_SIZE);
     if (this.#quota.isExceededBy(command, data.length - ENVELOPE_SIZE)) {
       const reject = (full: Refused) => callbacks.reject(full);
@@ -418,9 +419,8 @@ export class Member implements ConsensusHost {
       this.metrics.leaderChanges++;
     }
     if (isLeader && !this.#leading) {
-      // Reset every lease to its full TTL, because a new leader does not know when each lease was
-      // last renewed.
-      this.state.lessor.renewAll(this.clock.elapsed());
+      // As in etcd, clients get an election timeout to find the new leader.
+      this.state.lessor.renewAll(this.clock.elapsed() + this.#options.electionTimeout);
       this.leaseExpirer.start();
       this.#versionMonitor.start();
     } else if (!isLeader) {

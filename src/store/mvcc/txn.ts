@@ -72,6 +72,14 @@ export function isReadOnly(txn: TxnRequest): boolean {
   return txn.success.every(reads) && txn.failure.every(reads);
 }
 
+/** Whether a transaction has only serializable ranges, so that a member can serve it alone. */
+export function isSerializable(txn: TxnRequest): boolean {
+  const isLocal = (op: Op) => op.type === "range" && op.serializable === true;
+  const ops = [...txn.success, ...txn.failure];
+  // etcd also serves bare comparisons from stale data, although nothing in them asks for that.
+  return ops.length > 0 && ops.every(isLocal);
+}
+
 /** Whether a branch of a transaction puts something. */
 export function hasPut(txn: TxnRequest): boolean {
   const puts = (op: Op) => op.type === "put" || (op.type === "txn" && hasPut(op));

@@ -13,7 +13,7 @@ import type { AuthInfo } from "../auth/types.ts";
 import { withRpcErrors } from "../model/rpc-errors.ts";
 import { checkDelete, checkPut, checkRange, checkTxn } from "../mvcc/check.ts";
 import { spanOf } from "../mvcc/key.ts";
-import { isReadOnly } from "../mvcc/txn.ts";
+import { isReadOnly, isSerializable } from "../mvcc/txn.ts";
 import type { MvccOpResult, MvccTxnResult, Op } from "../mvcc/types.ts";
 import { authorizeTxn } from "../state/check.ts";
 import {
@@ -85,7 +85,7 @@ export function authorizedKvService(context: ServerContext) {
       checkTxn(txn, context.maxTxnOps);
       const answer = await run(async (authInfo) => {
         if (!isReadOnly(txn)) return member.propose({ type: "txn", authInfo, ...txn });
-        await member.consensus.readBarrier();
+        if (!isSerializable(txn)) await member.consensus.readBarrier();
         const { auth, lessor } = member.state;
         if (auth.enabled) authorizeTxn(auth, lessor, authInfo, txn);
         return member.state.read(txn);

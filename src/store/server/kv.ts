@@ -16,7 +16,7 @@ import type { ProposalCallbacks } from "../model/consensus.ts";
 import { rpcError, withRpcErrors } from "../model/rpc-errors.ts";
 import { checkDelete, checkPut, checkRange, checkTxn } from "../mvcc/check.ts";
 import { Refused } from "../mvcc/errors.ts";
-import { isReadOnly } from "../mvcc/txn.ts";
+import { isReadOnly, isSerializable } from "../mvcc/txn.ts";
 import type { MvccOpResult, MvccTxnResult, Op, RangeRequest } from "../mvcc/types.ts";
 import {
   readDeleteRequest,
@@ -155,7 +155,7 @@ export function kvService(context: ServerContext) {
           reply,
           encodeTxn,
         );
-      afterReadBarrier(reply, false, () => {
+      afterReadBarrier(reply, isSerializable(txn), () => {
         requireAuthDisabled();
         return encodeTxn(member.state.read(txn));
       });

@@ -1,5 +1,6 @@
 import { AlarmRequest_AlarmAction, AlarmType, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { service } from "../../rpc/model/service.ts";
+import { Code, RpcError } from "../../rpc/model/types.ts";
 import { runCooperatively } from "../backend/slices.ts";
 import type { Alarm, AlarmKind } from "../model/command.ts";
 import { withRpcErrors } from "../model/rpc-errors.ts";
@@ -29,7 +30,7 @@ export function maintenanceService(context: ServerContext) {
         (a) => `memberID:${a.memberId} alarm:${AlarmType[types[a.kind]]} `,
       );
       if (member.failure) errors.push(member.failure);
-      if (member.consensus.leader === 0n) errors.push(new Refused("no-leader").message);
+      if (member.consensus.leader === 0n) errors.unshift(new Refused("no-leader").message);
       return {
         header: header(context),
         version: VERSION,
@@ -53,12 +54,15 @@ export function maintenanceService(context: ServerContext) {
     alarm: (r, call) =>
       withRpcErrors(async () => {
         if (r.action === AlarmRequest_AlarmAction.GET) {
+          await member.consensus.readBarrier();
           const wanted = kinds[r.alarm];
           // The request's member ID is ignored.
           const alarms = member.alarms.filter((a) => !wanted || a.kind === wanted);
           return { header: header(context), alarms: alarms.map(message) };
         }
         const raise = r.action === AlarmRequest_AlarmAction.ACTIVATE;
+        if (!raise && r.action !== AlarmRequest_AlarmAction.DEACTIVATE)
+          throw new RpcError(Code.InvalidArgument, `etcdserver: unknown alarm action ${r.action}`);
         const kind = kinds[r.alarm];
         if (!kind) return { header: header(context) };
         const alarm: Alarm = { memberId: r.memberID || member.identity.memberId, kind };

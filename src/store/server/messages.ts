@@ -135,6 +135,12 @@ const cases = {
 } as const;
 
 function compareOf(c: CompareMessage): Compare {
+  // etcd lets such a comparison succeed, which makes a guarded write unconditional.
+  if (!(c.result in results && c.target in cases))
+    throw new RpcError(
+      Code.InvalidArgument,
+      `etcdserver: unknown result ${c.result} or target ${c.target} in a comparison`,
+    );
   const base = { key: c.key, end: nonEmpty(c.rangeEnd), op: results[c.result] };
   // As in etcd, a value that does not match the compare target counts as unset.
   const value = c.targetUnion.case === cases[c.target] ? c.targetUnion.value : undefined;

@@ -65,6 +65,16 @@ export class StateMachine {
   }
 
   /**
+   * Whether a CORRUPT alarm forbids proposing a command, so that what may be the only good data is
+   * kept. Only transactions are checked again when applied, since logs of earlier releases have the
+   * other commands after such an alarm.
+   */
+  isHaltedByCorruption({ type }: Command): boolean {
+    if (!this.hasCorruptAlarm) return false;
+    return type === "compact" || type === "leaseGrant" || type === "leaseRevoke";
+  }
+
+  /**
    * Applies one entry.
    *
    * @param now the time in milliseconds, for expiry only
