@@ -96,7 +96,7 @@ export function withLeaderChecks(
         if (!serializableMethods.has(name)) checkLearner(() => false);
         const listener = handle.open(call);
         if (streams)
-          return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, monitor) : listener;
+          return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, monitor, name === "Watch") : listener;
         if (!serializableMethods.has(name) || !member.isLearner) return listener;
         return {
           ...bind(listener),
@@ -142,10 +142,12 @@ function bind(listener: Listener): Listener {
   };
 }
 
+/** @param outlivesRequests whether the call goes on after a half-close until it is canceled */
 function cancelOnLeaderLoss(
   call: RawCall,
   listener: Listener,
   monitor: LeaderLossMonitor,
+  outlivesRequests: boolean,
 ): Listener {
   const error = noLeader() as Parameters<NonNullable<Listener["canceled"]>>[0];
   const unsubscribe = monitor.add(() => {
@@ -155,9 +157,9 @@ function cancelOnLeaderLoss(
   });
   return {
     ...bind(listener),
-    requestsEnd() {
-      unsubscribe();
-      return listener.requestsEnd?.();
+    async requestsEnd() {
+      if (!outlivesRequests) unsubscribe();
+      await listener.requestsEnd?.();
     },
     canceled(reason) {
       unsubscribe();

@@ -77,6 +77,8 @@ export interface EtcdServer {
 
 /** Added to the request limit to get the gRPC message limit, as in etcd. */
 const GRPC_OVERHEAD = 512 * 1024;
+/** In milliseconds, as in etcd. */
+const MIN_PROGRESS_INTERVAL = 100;
 
 /** The routes are loaded on first use. */
 const gateway = (authenticator: Authenticator): Gateway => ({
@@ -106,7 +108,7 @@ export async function serveEtcd(
     name: options.name,
     clientUrls,
     peerUrls: options.peerUrls ?? [],
-    progressInterval: options.progressInterval,
+    progressInterval: Math.max(options.progressInterval, MIN_PROGRESS_INTERVAL),
     fragmentBytes: maxRequest,
     maxTxnOps: options.maxTxnOps,
   };

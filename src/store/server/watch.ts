@@ -52,6 +52,8 @@ class WatchStream implements RawListener {
   readonly #writer: EventWriter;
   readonly #call: RawCall;
   readonly #watches = new Map<bigint, ActiveWatch>();
+  /** Watches that a compaction ended. As in etcd, the client can still cancel them. */
+  readonly #compacted = new Set<bigint>();
   #nextId = 0n;
   /** Responses that wait for the client to read. */
   #outbox: PreparedMessage[] = [];
@@ -203,6 +205,7 @@ class WatchStream implements RawListener {
         events: (events, revision) => this.#events(id, events, revision),
         compacted: (compacted) => {
           this.#watches.delete(id);
+          this.#compacted.add(id);
           // As in etcd, `compactRevision` is the only reason given.
           this.#respond({ watchId: id, canceled: true, compactRevision: BigInt(compacted) });
           this.#maybeSendProgress();
@@ -231,8 +234,9 @@ class WatchStream implements RawListener {
 
   #cancel(id: bigint): void {
     const active = this.#watches.get(id);
-    if (!active) return;
-    this.#context.member.watches.remove(active.watcher);
+    const wasCompacted = this.#compacted.delete(id);
+    if (!active && !wasCompacted) return;
+    if (active) this.#context.member.watches.remove(active.watcher);
     this.#watches.delete(id);
     this.#respond({ watchId: id, canceled: true });
     this.#maybeSendProgress();
