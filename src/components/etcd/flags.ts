@@ -121,12 +121,10 @@ const implementedFlags = {
     "whether --auto-compaction-retention is a duration (periodic) or a number of revisions",
   ),
   "auto-compaction-retention": retention,
-  "auth-token": unsetIfEmpty(
-    text(
-      "TYPE",
-      "simple",
-      "type of auth tokens: simple, or jwt,sign-method=M[,pub-key=FILE][,priv-key=FILE][,ttl=5m]",
-    ),
+  "auth-token": text(
+    "TYPE",
+    "simple",
+    "type of auth tokens: simple, jwt,sign-method=M[,pub-key=FILE][,priv-key=FILE][,ttl=5m], or empty for client certificates only",
   ),
   "auth-token-ttl": integer(
     "SECONDS",

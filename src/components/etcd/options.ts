@@ -196,7 +196,7 @@ function parseFeatureGates(v: EtcdFlagValues, warnings: string[]): ReadonlyMap<s
 
 async function parseAuthToken(text: string): Promise<TokenOptions> {
   const options = parseTokenOptions(text);
-  if (options.kind === "simple") return options;
+  if (options.kind !== "jwt") return options;
   const { JwtTokens } = await import("../../store/auth/jwt.ts");
   await JwtTokens.open(options);
   return options;

@@ -37,6 +37,7 @@ export class Auth {
   readonly #permissionCache = new Map<string, UserPermissions>();
   #revision = 1;
   #enabled = false;
+  #lastIndexAtStart = 0;
 
   get enabled(): boolean {
     return this.#enabled;
@@ -107,6 +108,15 @@ export class Auth {
     return {};
   }
 
+  /**
+   * Invalidates the tokens that the log had at the member's start, applied or not. The log does not
+   * say which of them have expired.
+   */
+  dropTokensUpTo(lastIndex: number): void {
+    this.#lastIndexAtStart = lastIndex;
+    this.tokens.clear();
+  }
+
   dump(): AuthDump {
     return {
       enabled: this.#enabled,
@@ -132,7 +142,7 @@ export class Auth {
   #authenticate(name: string, prefix: string, index: number, now: number): string {
     this.requirePasswordUser(name);
     const token = `${prefix}.${index}`;
-    this.tokens.assign(token, name, now);
+    if (index > this.#lastIndexAtStart) this.tokens.assign(token, name, now);
     return token;
   }
 
@@ -239,9 +249,9 @@ export class Auth {
   }
 
   #grant(name: string, permission: Permission): void {
-    const role = this.#roleOf(name);
     const { start, end } = spanOfPermission(permission);
     if (end !== undefined && start >= end) throw new Refused("invalid-auth-management");
+    const role = this.#roleOf(name);
     const others = role.permissions.filter(
       (p) => p.key !== permission.key || p.end !== permission.end,
     );

@@ -3,6 +3,8 @@ import { parseTokenOptions } from "./options.ts";
 
 test.each<[string, object]>([
   ["simple", { kind: "simple" }],
+  ["", { kind: "none" }],
+  ["jwt,sign-method=HS256,priv-key=b,ttl=", { ttl: 300_000 }],
   [
     "jwt,sign-method=RS256,pub-key=a,priv-key=",
     { publicKey: "a", privateKey: undefined, ttl: 300_000 },

@@ -1,4 +1,4 @@
-// etcd's --auth-token: "simple", or "jwt,sign-method=…,pub-key=…,priv-key=…,ttl=…".
+// etcd's --auth-token: "simple", "jwt,sign-method=…,pub-key=…,priv-key=…,ttl=…", or empty for none.
 import { parseDuration } from "../../api/codec/time.ts";
 
 export interface JwtOptions {
@@ -11,7 +11,7 @@ export interface JwtOptions {
   ttl: number;
 }
 
-export type TokenOptions = { kind: "simple" } | ({ kind: "jwt" } & JwtOptions);
+export type TokenOptions = { kind: "simple" } | { kind: "none" } | ({ kind: "jwt" } & JwtOptions);
 
 const METHODS = /^(RS|PS|ES|HS)(256|384|512)$|^EdDSA$/;
 const DEFAULT_TTL = 300_000;
@@ -27,9 +27,11 @@ export function parseTokenOptions(text: string): TokenOptions {
     values.set(name, value);
   }
   if (kind === "simple") return { kind };
+  if (kind === "") return { kind: "none" };
   if (kind !== "jwt") throw invalid;
   for (const name of values.keys())
-    if (!["sign-method", "pub-key", "priv-key", "ttl"].includes(name)) throw invalid;
+    if (!["sign-method", "pub-key", "priv-key", "ttl"].includes(name))
+      throw new Error(`${invalid.message}: unknown option ${name}`);
   const method = values.get("sign-method") ?? "";
   if (!METHODS.test(method)) throw new Error("auth: invalid auth signature method");
   const [publicKey, privateKey] = [
@@ -43,6 +45,6 @@ export function parseTokenOptions(text: string): TokenOptions {
     method,
     publicKey,
     privateKey,
-    ttl: values.has("ttl") ? parseDuration(values.get("ttl")!) / 1e6 : DEFAULT_TTL,
+    ttl: values.get("ttl") ? parseDuration(values.get("ttl")!) / 1e6 : DEFAULT_TTL,
   };
 }

@@ -87,6 +87,7 @@ export async function openMember(
     await member.snapshots.load();
     member.snapshotTrigger.reset(member.state.index);
     const log = await openLog(member, options, isRestored);
+    member.state.auth.dropTokensUpTo(log.wal.lastIndex);
     const peers = await findPeers(member.state, options, log);
     const transport = newTransport(member, options, log.wal.identity);
     return {

@@ -138,7 +138,11 @@ export function authService(context: ServerContext) {
       }),
     userDelete: (r, call) => change(call, () => ({ do: "userDelete", user: r.name })),
     userChangePassword: (r, call) =>
-      change(call, async () => ({ do: "userPassword", user: r.name, password: await hashOf(r) })),
+      change(call, async () => {
+        // As in etcd, an empty password ends logins by password, and does not open the account.
+        const isCleared = r.password === "" && r.hashedPassword === "";
+        return { do: "userPassword", user: r.name, password: isCleared ? "" : await hashOf(r) };
+      }),
     userGrantRole: (r, call) =>
       change(call, () => ({ do: "userGrant", user: r.user, role: r.role })),
     userRevokeRole: (r, call) =>

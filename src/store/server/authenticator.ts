@@ -23,10 +23,13 @@ export class Authenticator {
   readonly #member: Member;
   readonly #useCommonNameAsUser: boolean;
   readonly #jwt: JwtTokens | undefined;
+  /** Without tokens, only client certificates authenticate. */
+  readonly #hasTokens: boolean;
 
   private constructor(member: Member, options: AuthOptions, jwt: JwtTokens | undefined) {
     this.#member = member;
     this.#jwt = jwt;
+    this.#hasTokens = options.token?.kind !== "none";
     this.bcryptCost = options.bcryptCost ?? DEFAULT_COST;
     this.#useCommonNameAsUser = options.useCommonNameAsUser ?? false;
     if (options.tokenTtl) member.state.auth.tokens.ttl = options.tokenTtl;
@@ -35,7 +38,7 @@ export class Authenticator {
   /** Throws if the JWT keys are invalid. */
   static async open(member: Member, options: AuthOptions = {}): Promise<Authenticator> {
     const token = options.token ?? parseTokenOptions("simple");
-    if (token.kind === "simple") return new Authenticator(member, options, undefined);
+    if (token.kind !== "jwt") return new Authenticator(member, options, undefined);
     const { JwtTokens } = await import("../auth/jwt.ts");
     return new Authenticator(member, options, await JwtTokens.open(token));
   }
@@ -67,7 +70,7 @@ export class Authenticator {
   /** @throws Refused "invalid-auth-token" */
   authenticate(call: HandlerContext): AuthInfo | Promise<AuthInfo> {
     const headers = call.requestHeaders;
-    const token = headers.get("token") ?? headers.get("authorization")?.replace(/^Bearer /, "");
+    const token = (headers.get("token") ?? headers.get("authorization"))?.replace(/^Bearer /, "");
     if (token !== undefined) return this.#authenticateToken(token);
     if (this.#useCommonNameAsUser && call.peerCertificate) {
       return {
@@ -85,6 +88,7 @@ export class Authenticator {
 
   /** Issues a token for a user whose password has been verified. */
   async issueToken(user: string): Promise<string> {
+    if (!this.#hasTokens) throw new Refused("auth-failed");
     const { auth } = this.#member.state;
     if (this.#jwt) {
       auth.requirePasswordUser(user);
@@ -99,6 +103,7 @@ export class Authenticator {
   }
 
   #authenticateToken(token: string): AuthInfo | Promise<AuthInfo> {
+    if (!this.#hasTokens) throw new Refused("invalid-auth-token");
     if (this.#jwt) {
       const found = this.#jwt.find(token);
       return found instanceof Promise ? found.then(requireValid) : requireValid(found);

@@ -164,7 +164,8 @@ export class AuthSteps {
       case "userDelete":
         return stepOf({ name: user }, (c, r, o) => createClient(Auth, c).userDelete(r, o));
       case "userPassword":
-        return stepOf({ name: user, password: this.#password(user) }, (c, r, o) =>
+        // etcd 3.4 lets a user log in with a password that was changed to an empty one.
+        return stepOf({ name: user, password: this.#password(user) || "other" }, (c, r, o) =>
           createClient(Auth, c).userChangePassword(r, o),
         );
       case "userGrant":
