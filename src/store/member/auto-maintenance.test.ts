@@ -56,6 +56,15 @@ test("history is kept while there is space, and compacted before it fills the st
   await expect(past()).rejects.toThrow("compacted");
 });
 
+test("a restart keeps the history of a store whose live keys take over half of its quota", async () => {
+  {
+    await using before = await open("half");
+    for (let i = 0; i < 28; i++) await before.put(`k${i % 26}`);
+  }
+  await using store = await open("half", true);
+  expect(store.member.state.mvcc.compactRevision).toBe(0);
+});
+
 test("a store that stopped with NOSPACE accepts writes after a restart", async () => {
   {
     await using before = await open("left");

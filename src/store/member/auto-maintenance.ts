@@ -38,8 +38,8 @@ export class AutoMaintenance {
   });
   readonly #member: Member;
   /**
-   * The smallest `sizeInUse` since the last compaction. Growth beyond this size may be old
-   * revisions that compaction can free.
+   * What `sizeInUse` last was without history. Growth beyond this size may be old revisions that
+   * compaction can free.
    */
   #baselineSize = 0;
   /** The previous round's revision, which watchers have had time to see. */
@@ -84,15 +84,22 @@ export class AutoMaintenance {
     });
   }
 
+  #hasTooMuchHistory(): boolean {
+    const { state, quota } = this.#member;
+    if (!isCompactionDue(state.sizeInUse, this.#baselineSize, quota)) return false;
+    // The growth may be live keys, as it is after a restart, when the baseline is 0.
+    this.#baselineSize = state.sizeInUse - state.mvcc.historySize();
+    return isCompactionDue(state.sizeInUse, this.#baselineSize, quota);
+  }
+
   async #compact(): Promise<void> {
     const { state, quota, consensus } = this.#member;
     const revision = this.#previousRevision;
     this.#previousRevision = state.mvcc.revision;
     this.#baselineSize = Math.min(this.#baselineSize, state.sizeInUse);
-    const isDue =
-      isCompactionDue(state.sizeInUse, this.#baselineSize, quota) ||
-      state.sizeInUse > (state.hasNoSpaceAlarm ? DISARM_THRESHOLD * quota : quota);
-    if (!isDue || !consensus.isLeader || revision <= state.mvcc.compactRevision) return;
+    if (!consensus.isLeader || revision <= state.mvcc.compactRevision) return;
+    const isFull = state.sizeInUse > (state.hasNoSpaceAlarm ? DISARM_THRESHOLD * quota : quota);
+    if (!isFull && !this.#hasTooMuchHistory()) return;
     await this.#member.compact(revision, true);
     this.#baselineSize = state.sizeInUse;
     logger("etcd").info("Compacted early to stay within the space quota", {

@@ -74,6 +74,15 @@ export class Mvcc {
     return this.#size;
   }
 
+  /** The part of `size` that a compaction would free. It visits every key. */
+  historySize(): number {
+    let live = 0;
+    this.keys.scan({ start: "", end: undefined }, ({ latest }) => {
+      if (latest.version !== 0) live += sizeOf(latest);
+    });
+    return this.#size - live;
+  }
+
   /** The peak of `size` since defragment(). It behaves like etcd's file size. */
   get allocated(): number {
     return Math.max(this.#peak, this.#size);
