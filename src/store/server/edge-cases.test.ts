@@ -111,7 +111,10 @@ test("a restart invalidates simple tokens, and extends leases by an election tim
   using channel = dial(s.store);
   const kv = createClient(KV, channel);
   expect(await failure(kv.range({ key }, expired))).toBe(INVALID_TOKEN);
-  const { token } = await createClient(Auth, channel).authenticate({ name: "root", password: "pw" });
+  const { token } = await createClient(Auth, channel).authenticate({
+    name: "root",
+    password: "pw",
+  });
   const headers = { token: `Bearer ${token}` };
   const { TTL } = await createClient(Lease, channel).leaseTimeToLive({ ID: 7n }, { headers });
   expect(TTL).toBe(1001n);

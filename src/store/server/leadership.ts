@@ -96,7 +96,9 @@ export function withLeaderChecks(
         if (!serializableMethods.has(name)) checkLearner(() => false);
         const listener = handle.open(call);
         if (streams)
-          return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, monitor, name === "Watch") : listener;
+          return wantsLeader(call)
+            ? cancelOnLeaderLoss(call, listener, monitor, name === "Watch")
+            : listener;
         if (!serializableMethods.has(name) || !member.isLearner) return listener;
         return {
           ...bind(listener),
