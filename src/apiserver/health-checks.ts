@@ -46,10 +46,10 @@ export function healthChecks(
     healthy,
     ready: new Map<string, Check>([
       ...healthy,
-      ["etcd-readiness", () => main!.checkHealth(readycheckTimeout)],
+      ["etcd-readiness", () => main!.checkReadiness(readycheckTimeout)],
       ...others.map((s, i): [string, Check] => [
         `etcd-override-readiness-${i}`,
-        () => s.checkHealth(readycheckTimeout),
+        () => s.checkReadiness(readycheckTimeout),
       ]),
       ["informer-sync", informers],
       ["shutdown", notReady],

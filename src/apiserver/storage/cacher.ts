@@ -20,6 +20,7 @@ import { Entry } from "./entry.ts";
 import { interpretStoreError } from "./errors.ts";
 import { checkStore } from "./health.ts";
 import type { IndexFunc } from "./indexes.ts";
+import { RollbackGuard } from "./rollback-guard.ts";
 import { namespaceKeySpan, type WatchCache } from "./watch-cache.ts";
 
 const log = logger("kube-apiserver");
@@ -38,6 +39,16 @@ export class Cacher {
   protected readonly codec: Codec;
   protected readonly collections: Collections;
   readonly #consistentReader: ConsistentReader;
+  protected readonly rollbackGuard = new RollbackGuard({
+    revision: () => this.revision,
+    storeRevision: async () => (await call(this.client.range(Buffer.from(this.prefix)))).revision,
+    storeHasKeys: async () => {
+      const options = { end: prefixEnd(this.prefix), countOnly: true };
+      return (await call(this.client.range(Buffer.from(this.prefix), options))).count > 0;
+    },
+    freeze: () => this.#watch?.cancel(),
+    reload: () => void this.#resume(true),
+  });
   #watch: Watch | undefined;
   #stopped = false;
   #ready = false;
@@ -108,6 +119,7 @@ export class Cacher {
   stop(): void {
     this.#stopped = true;
     this.#watch?.cancel();
+    this.rollbackGuard.stop();
     this.#consistentReader.end();
     for (const reset of this.#resetListeners) reset();
   }
@@ -161,10 +173,16 @@ export class Cacher {
   }
 
   #startWatch(): void {
-    if (this.#stopped) return;
+    if (this.#stopped || this.rollbackGuard.problem !== undefined) return;
+    this.#watch?.cancel();
     this.#watch = this.client.watch(
       Buffer.from(this.prefix),
-      { end: prefixEnd(this.prefix), startRevision: this.revision + 1, progressNotify: true },
+      {
+        end: prefixEnd(this.prefix),
+        startRevision: this.revision + 1,
+        progressNotify: true,
+        onDisconnect: () => this.rollbackGuard.onDisconnect(),
+      },
       {
         created: () => {
           this.#backoff.reset();
@@ -265,6 +283,11 @@ export class Cacher {
     return checkStore(this.client, this.prefix, timeout);
   }
 
+  /** Like `checkHealth`, but also fails while etcd lacks data that the cache has. */
+  async checkReadiness(timeout: number): Promise<string | undefined> {
+    return this.rollbackGuard.problem ?? this.checkHealth(timeout);
+  }
+
   /**
    * A consistent read of one key. It uses the cache if that is current, so concurrent requests
    * share one revision check.
@@ -307,6 +330,7 @@ export class Cacher {
     revision: number,
     limit: number,
   ) {
+    this.rollbackGuard.throwIfLost();
     const start = `${this.prefix}${watchCache.prefix}/`;
     const result = await call(
       this.client.range(Buffer.from(start + from), {

@@ -86,7 +86,7 @@ export class Storage extends Cacher {
         value: kv.modRevision,
       };
       const { succeeded, revision } = await this.#call(
-        this.client.txn([unchanged], [{ type: "delete", key: storeKey }]),
+        this.#txn([unchanged], [{ type: "delete", key: storeKey }]),
       );
       if (!succeeded) continue;
       await this.waitForEvent(revision);
@@ -153,7 +153,7 @@ export class Storage extends Cacher {
     const untrack = this.collections.trackWrite(watchCache, key, value);
     try {
       const result = await this.#call(
-        this.client.txn(
+        this.#txn(
           [{ key: storeKey, target: "modRevision", op: "=", value: 0 }, ...txnPart.compare],
           [
             { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) },
@@ -190,7 +190,7 @@ export class Storage extends Cacher {
       const untrack = batch.map((o) => this.collections.trackWrite(o.watchCache, o.key, o.value));
       try {
         const result = await this.#call(
-          this.client.txn(
+          this.#txn(
             batch.map(
               ({ storeKey: key }): Compare => ({ key, target: "modRevision", op: "=", value: 0 }),
             ),
@@ -278,11 +278,7 @@ export class Storage extends Cacher {
           ...txnPart.compare,
         ];
         const commit = (author: Op[]) =>
-          this.client.txn(
-            compare,
-            [op, ...txnPart.ops, ...author],
-            [{ type: "range", key: storeKey }],
-          );
+          this.#txn(compare, [op, ...txnPart.ops, ...author], [{ type: "range", key: storeKey }]);
         const author = this.#authorOps(watchCache, writer);
         const committed = commit(author);
         // A full etcd refuses any transaction with a put. Deleting is how space is freed, so a
@@ -338,6 +334,10 @@ export class Storage extends Cacher {
     return cached?.revision === revision
       ? cached
       : new Entry(key, revision, this.codec.decode({ value, modRevision: revision }));
+  }
+
+  #txn(compare: Compare[], success: Op[], failure?: Op[]): Promise<TxnResult> {
+    return this.rollbackGuard.write(() => this.client.txn(compare, success, failure));
   }
 
   /** Awaits an etcd call, converting etcd errors to StatusErrors. */

@@ -230,8 +230,10 @@ export class WatchMux {
       if (this.#requests === requests) {
         this.#requests = undefined;
         const error = new StoreError("unavailable", "the connection to etcd was lost");
-        for (const watch of [...this.#watches.values()])
+        for (const watch of [...this.#watches.values()]) {
+          watch.options.onDisconnect?.();
           if (watch.options.closeOnDisconnect) this.#end(watch, { error });
+        }
       }
       if (this.#watches.size === 0 || this.#closed) break;
       // Watch IDs are valid only within one stream.
@@ -280,7 +282,10 @@ export class WatchMux {
 
   /** Fails all watches, because the server rejected the stream. */
   #failAll(error: unknown): void {
-    for (const watch of [...this.#watches.values()]) this.#end(watch, { error: storeError(error) });
+    for (const watch of [...this.#watches.values()]) {
+      watch.options.onDisconnect?.();
+      this.#end(watch, { error: storeError(error) });
+    }
   }
 
   #handle(r: WatchResponse): void {

@@ -106,6 +106,8 @@ export interface WatchOptions {
    * between has other contents under the same revisions.
    */
   closeOnDisconnect?: boolean;
+  /** Called whenever the watch's connection breaks, or an attempt to reconnect fails. */
+  onDisconnect?: () => void;
 }
 
 export interface WatchHandler {
