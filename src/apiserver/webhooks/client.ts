@@ -89,7 +89,12 @@ export async function callWebhook(
       `${errorPrefix}: ${isTimeout ? "context deadline exceeded" : causeOfRequestError(error as Error)}`,
     );
   }
-  const text = await response.text();
+  const text = await response.text().catch((error: Error) => {
+    const why = error.name === "TimeoutError" ? "context deadline exceeded" : "unexpected EOF";
+    throw new Error(`${errorPrefix}: unexpected error when reading response body: ${why}`, {
+      cause: error,
+    });
+  });
   if (!response.ok) throw new Error(httpErrorMessage(response.status, text.trim() || "unknown"));
   if (text === "") {
     const type = response.headers.get("content-type") ?? "application/json";

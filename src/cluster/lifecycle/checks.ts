@@ -154,7 +154,7 @@ export async function checkSpec(
   checkAddress("nodeIp", spec.nodeIp, '"" for the default');
   checkPaths(dir, stored, spec);
   const warnings = await checkSpecForAnyMachine(dir, stored, spec, request);
-  return [...warnings, ...(await checkKubelets(dir, stored, spec))];
+  return [...warnings, ...(await proxyWarnings(spec)), ...(await checkKubelets(dir, stored, spec))];
 }
 
 /** Call it where the nodes' links are. Policies name these addresses to admit the Ingress controller. */
@@ -164,6 +164,19 @@ export function hostNetworkWarnings(stored: ClusterFile, spec: ResolvedSpec): st
   if (next === stored.hostCidr) return [];
   return [
     `the nodes move from ${stored.hostCidr}, which this machine now uses, to ${next}: update network policies that have the old addresses in an ipBlock`,
+  ];
+}
+
+/** A node in a network namespace of its own has another loopback interface. */
+async function proxyWarnings({ nodes, isolateNodes }: ResolvedSpec): Promise<string[]> {
+  if (!(nodes > 1 || isolateNodes) || !(process.env.HTTPS_PROXY || process.env.https_proxy))
+    return [];
+  const { environmentProxy, isLoopback } = await import("../../platform/http/external.ts");
+  const { url = "", variable } = environmentProxy(new URL("https://registry-1.docker.io")) ?? {};
+  const proxy = URL.parse(url);
+  if (!proxy || !isLoopback(proxy)) return [];
+  return [
+    `${isolateNodes ? "nodes" : "worker nodes"} cannot pull through ${variable}, because ${proxy.host} is out of their reach: let the proxy listen on another address of this machine, and name that`,
   ];
 }
 

@@ -72,7 +72,7 @@ export class HttpClient implements Disposable {
     } catch (error) {
       response?.body?.cancel().catch(() => undefined);
       const isCallersReason = error === signal?.reason && (error as Error).name !== "TimeoutError";
-      throw isCallersReason ? error : requestError(method, hop.url, error, options);
+      throw isCallersReason ? error : requestError(method, hop.url, error, options, hop !== first);
     }
   }
 

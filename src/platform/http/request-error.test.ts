@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { directFetch } from "./direct-fetch.ts";
+import { causeOfRequestError } from "./request-error.ts";
 
 test("a failed request names its URL without the query, and keeps its code or name", async () => {
   const server = Bun.serve({
@@ -21,4 +22,16 @@ test("a failed request names its URL without the query, and keeps its code or na
     code: expect.stringMatching(/refused/i),
     message: `Post "${url}": dial tcp ${host}: connect: connection refused`,
   });
+});
+
+test("the cause of a failure after a redirect names the server that failed", async () => {
+  using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.redirect("http://127.0.0.1:1/moved", 307),
+  });
+  const error = await directFetch(server.url).catch((reason) => reason);
+  expect(causeOfRequestError(error)).toStartWith(
+    'after a redirect: Get "http://127.0.0.1:1/moved"',
+  );
 });

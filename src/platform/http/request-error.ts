@@ -34,6 +34,7 @@ export function requestError(
   target: string | URL,
   error: unknown,
   route: Route = {},
+  isRedirected = false,
 ): unknown {
   if (!(error instanceof Error) || error.name === "AbortError" || causes.has(error)) return error;
   if (!URL.canParse(target)) return error;
@@ -46,6 +47,6 @@ export function requestError(
       ? new DOMException(message, error.name)
       : Object.assign(new Error(message, { cause: error }), error, { message });
   Object.setPrototypeOf(described, Object.getPrototypeOf(error));
-  causes.set(described, cause);
+  causes.set(described, isRedirected ? `after a redirect: ${message}` : cause);
   return described;
 }

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
 import type { ExternalTlsOptions } from "../../platform/http/external.ts";
+import { logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { parseToml } from "../../platform/toml.ts";
 
@@ -150,6 +151,8 @@ export function hostsOf(
       server,
       ...own
     } = parseToml(text) as Table & { host?: Record<string, Table>; server?: string };
+    if (own.hosts !== undefined)
+      logger("cri-runtime").warn('Ignoring [hosts]; a mirror is a table [host."URL"]', { file });
     const mirrors = Object.entries(host).map(([url, settings]) =>
       hostOf(domain, url, settings, dir),
     );

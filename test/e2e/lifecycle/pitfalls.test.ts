@@ -13,7 +13,11 @@ test.skipIf(lacks(...containers, ...hosts, "kubectl"))(
     const host = await network.host("laptop");
     const up = (flags: string) => host.sh(`kubun up --detach ${flags} 2>&1`);
     const OPEN = "Other machines can connect to its API server";
-    expect(await up("--data-dir a --nodes 2")).toContain(OPEN);
+    const first = await host.sh(
+      "HTTPS_PROXY=localhost:1 kubun up --detach --data-dir a --nodes 2 2>&1",
+    );
+    expect(first).toContain(OPEN);
+    expect(first).toContain("worker nodes cannot pull through HTTPS_PROXY");
     const { hostCidr } = JSON.parse(
       await host.sh("kubun down --data-dir a >&2; cat a/cluster.json"),
     );
