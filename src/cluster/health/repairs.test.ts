@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { EtcdSettings } from "../model/spec.ts";
-import { explainFullEtcd, repairOf } from "./repairs.ts";
+import { explainFullEtcd, isFullEtcd, repairOf } from "./repairs.ts";
 
 const full = new Error("etcdserver: mvcc: database space exceeded");
 const explain = (error: Error, free: number, etcd?: EtcdSettings) =>
@@ -8,6 +8,8 @@ const explain = (error: Error, free: number, etcd?: EtcdSettings) =>
 
 test("a start that fails at the built-in etcd's quota names the flag that raises it", () => {
   expect(explain(full, 2 ** 30)).toMatch(/reached its quota.*up --detach --etcd-quota SIZE/);
+  expect(isFullEtcd(new Error(explain(full, 2 ** 30)))).toBe(true);
+  expect(isFullEtcd(full)).toBe(false);
 });
 
 test("a start that fails at an external etcd's quota names the etcdctl commands", () => {

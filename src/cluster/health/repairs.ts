@@ -48,6 +48,12 @@ function freeSpace(path: string): number {
   return bavail * bsize;
 }
 
+const QUOTA_REACHED = "etcd has reached its quota";
+
+/** Whether `explainFullEtcd` made this error, possibly in another process. */
+export const isFullEtcd = (error: unknown): boolean =>
+  error instanceof Error && error.message.includes(QUOTA_REACHED);
+
 /**
  * Explains a start that failed at etcd's quota. Returns undefined for other errors, including a
  * full disk, which the built-in etcd reports in the same words.
@@ -61,5 +67,5 @@ export function explainFullEtcd(
 ): UsageError | undefined {
   if (!message.includes("database space exceeded")) return undefined;
   if (!etcd && freeBytes(dataDir) < MIN_FREE_SPACE) return undefined;
-  return new UsageError(`etcd has reached its quota (${message}): ${quotaRemedy(etcd)}`);
+  return new UsageError(`${QUOTA_REACHED} (${message}): ${quotaRemedy(etcd)}`);
 }

@@ -8,6 +8,7 @@ import { SpecError } from "../../components/model/spec-error.ts";
 import { deferJitUntilReady } from "../../platform/runtime/jit.ts";
 import { undoChange } from "../change/transaction.ts";
 import { loadControlPlane } from "../control-plane/load.ts";
+import { isFullEtcd } from "../health/repairs.ts";
 import type { MainProcess, PreloadedProcess } from "../main-process.ts";
 import {
   detach,
@@ -166,6 +167,8 @@ export async function launch(
       process.stdout.write("the start failed; going back to the earlier settings\n");
       await startWithSavedSpec(main.command, dir, plan.verbosity).catch(reportUndoFailure);
     }
+    // The same command would fail again, and the error names the one that works.
+    if (!wasRunning && isFullEtcd(error)) throw error;
     const after = dir.read();
     throw after ? appendToError(error, describeState(dir, stored, after)) : error;
   }
