@@ -91,8 +91,12 @@ describe.skipIf(lacks("root", "minio"))("with an S3 bucket", () => {
   });
 
   test("an object that is not a backup is kept", async () => {
-    await host.sh(`echo notes >objects/backups/notes
+    const curl = `curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u kubun:${SECRET} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'`;
+    const bucket = "http://127.0.0.1:9000/backups";
+    await host.sh(`${curl} -X PUT -d text ${bucket}/notes
     for _ in 1 2; do kubun backup s3://backups/notes --name api --s3-config s3.env; done`);
-    expect(await host.sh("cat objects/backups/notes.replaced-*")).toBe("notes\n");
+    const kept = (await host.sh("ls objects/backups")).match(/notes\.replaced-\d+/g);
+    expect(kept).toHaveLength(1);
+    expect(await host.sh(`${curl} ${bucket}/${kept![0]}`)).toBe("text");
   });
 });
