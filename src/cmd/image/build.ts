@@ -23,7 +23,11 @@ import { BuildContext } from "../../runtime/build/context.ts";
 import { nameAndValue } from "../../runtime/build/dockerfile.ts";
 import { copiedEnvFiles } from "../../runtime/build/env-files.ts";
 import { LayerDigests } from "../../runtime/build/layer-digests.ts";
-import { type FileFinder, whyNothingToRun } from "../../runtime/build/nothing-to-run.ts";
+import {
+  type FileFinder,
+  filesOfArchive,
+  whyNothingToRun,
+} from "../../runtime/build/nothing-to-run.ts";
 import { readBuildFile } from "../../runtime/build/patterns.ts";
 import { isPackage, openProject, whyNoCommand } from "../../runtime/build/project.ts";
 import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
@@ -340,13 +344,16 @@ Without either, DIR becomes the image's root file system.`,
     }
     if (ownDockerfile === undefined)
       throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
-    await build.importOrSave(
-      await buildWith(builder, {
-        ...build,
-        dockerfile: readBuildFile(ownDockerfile),
-        flags: externalBuilderFlags(values),
-        scratch,
-      }),
+    const archive = await buildWith(builder, {
+      ...build,
+      dockerfile: readBuildFile(ownDockerfile),
+      flags: externalBuilderFlags(values),
+      scratch,
+    });
+    // The files are only for a warning. The import reports a damaged archive.
+    const files = await filesOfArchive(archive, mkdtempSync(join(scratch, "files-"))).catch(
+      () => undefined,
     );
+    await build.importOrSave(archive, files);
   },
 });

@@ -138,13 +138,13 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
       `${builder} builds an image that has nothing to run, with a warning`,
       async () => {
         const data = mkdtempSync(join(dir, "data-"));
-        writeFileSync(join(data, "Dockerfile"), "FROM scratch\nCOPY Dockerfile /\n");
+        writeFileSync(join(data, "Dockerfile"), 'FROM scratch\nCOPY Dockerfile /\nCMD ["/server"]');
         const { code, stderr } = await script(
           `kubun image build ${data} -t data:1 -q -o ${data}.tar --builder ${builder}`,
         );
         expect([code, stderr]).toEqual([
           0,
-          expect.stringContaining("the image has nothing to run"),
+          expect.stringContaining("nothing to run: its command is /server"),
         ]);
       },
       120_000,

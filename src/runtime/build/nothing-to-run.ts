@@ -1,9 +1,12 @@
 // Finds out whether a container of a built image could start by itself. If not, that is no error:
 // a pod can set a command, or mount the image as a volume.
+import { statSync } from "node:fs";
 import { posix } from "node:path";
+import { readArchive } from "../images/archive.ts";
 import { ENTRYPOINT } from "../images/bun-entrypoint.ts";
 import { resolveSymlinks, toByteString } from "../images/bytes.ts";
 import type { ProcessDefaults } from "../images/oci.ts";
+import { filesOfTars } from "./base-files.ts";
 import type { FileInfo, ImageFiles } from "./image-root.ts";
 
 export type FileFinder = Pick<ImageFiles, "find">;
@@ -12,6 +15,19 @@ export const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/
 const SOURCE_FILE = /^[\w./][\w./-]*\.[cm]?[jt]sx?$/;
 
 const REMEDY = "A pod must set a command, or mount the image as a volume";
+
+/** Bytes. Reading the layers of a larger archive would slow its build noticeably. */
+const MAX_READ_ARCHIVE = 64 << 20;
+
+/** The files of another builder's result, if it is small and has all its layers. */
+export async function filesOfArchive(
+  file: string,
+  scratch: string,
+): Promise<FileFinder | undefined> {
+  if (statSync(file).size > MAX_READ_ARCHIVE) return undefined;
+  const { layers } = (await readArchive(file, scratch, ["image"]))[0]!;
+  return layers.every((layer) => layer !== undefined) ? await filesOfTars(layers) : undefined;
+}
 
 function fileAt(files: FileFinder, directory: string, name: string): FileInfo | undefined {
   const path = toByteString(posix.resolve("/", directory, name));
