@@ -39,7 +39,7 @@ export const newEagerCompressor = (
       minStoreBytes: 0,
       minValueBytes: 1,
       blockBytes: 128,
-      batchBytes: 12,
+      batchBytes: 4,
     },
     disk,
   );
