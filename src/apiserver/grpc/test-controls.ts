@@ -18,6 +18,10 @@ const CLUSTER_WITH_CLOCK =
 
 const messageOf = ({ id, rule, hits }: InjectedFault) => ({ id, rule: messageOfRule(rule), hits });
 
+/** Without any, the response stays as earlier releases sent it. */
+const warningsOf = (messages: string[] = []): { messages: string[] } | undefined =>
+  messages.length > 0 ? { messages } : undefined;
+
 export function testControlServices(
   rest: RestBridge,
   controls: TestControls | undefined,
@@ -52,7 +56,8 @@ export function testControlServices(
         if (milliseconds < 0n || milliseconds > MAX_ADVANCE)
           throw invalidArgument(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);
         await clock.advance(Number(milliseconds));
-        return { ...time(clock), slowedLoops: clock.slowedLoops ?? [] };
+        const loops = clock.slowedLoops?.map((loop) => `${loop}, and was slowed down`);
+        return { ...time(clock), warnings: warningsOf(loops) };
       },
     }),
 
@@ -61,7 +66,7 @@ export function testControlServices(
         const { faults } = await authorize(context, "POST", "faults");
         try {
           const fault = faults.add(ruleOfMessage(rule));
-          return { ...messageOf(fault), warnings: faults.warningsOf(fault.rule) };
+          return { ...messageOf(fault), warnings: warningsOf(faults.warningsOf(fault.rule)) };
         } catch (error) {
           throw error instanceof RangeError ? invalidArgument(error.message) : error;
         }

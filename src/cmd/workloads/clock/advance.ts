@@ -27,10 +27,8 @@ export default command({
   async run(values, [step]) {
     const request = { milliseconds: millisecondsOf(step) };
     const time = await withTestServices(values, ({ clock }) => clock.advance(request));
-    for (const loop of time.slowedLoops)
-      process.stderr.write(
-        `kubun: warning: ${loop}, and was slowed down while the clock advanced\n`,
-      );
+    for (const warning of time.warnings?.messages ?? [])
+      process.stderr.write(`Warning: ${warning}\n`);
     process.stdout.write(`${new Date(Number(time.milliseconds)).toISOString()}\n`);
   },
 });

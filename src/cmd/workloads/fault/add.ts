@@ -105,7 +105,7 @@ export default command({
       nth: o.nth,
     };
     const { id, warnings } = await withTestServices(o, ({ faults }) => faults.add(rule));
-    for (const warning of warnings) process.stderr.write(`Warning: ${warning}\n`);
+    for (const warning of warnings?.messages ?? []) process.stderr.write(`Warning: ${warning}\n`);
     process.stdout.write(`${id}\n`);
   },
 });

@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kubun/test/v1/test.proto.
  */
 export const file_kubun_test_v1_test: GenFile = /*@__PURE__*/
-  fileDesc("ChhrdWJ1bi90ZXN0L3YxL3Rlc3QucHJvdG8SDWt1YnVuLnRlc3QudjEiDAoKTm93UmVxdWVzdCImCg5BZHZhbmNlUmVxdWVzdBIUCgxtaWxsaXNlY29uZHMYASABKAMiMgoEVGltZRIUCgxtaWxsaXNlY29uZHMYASABKAMSFAoMc2xvd2VkX2xvb3BzGAIgAygJIuEBCgRSdWxlEgwKBHR5cGUYASABKAkSDQoFdXNlcnMYAiADKAkSDQoFdmVyYnMYAyADKAkSEQoJcmVzb3VyY2VzGAQgAygJEhIKCm5hbWVzcGFjZXMYBSADKAkSDQoFbmFtZXMYBiADKAkSDAoEY29kZRgHIAEoDRIPCgdtZXNzYWdlGAggASgJEhsKE3JldHJ5X2FmdGVyX3NlY29uZHMYCSABKA0SEAoIZGVsYXlfbXMYCiABKA0SDQoFdGltZXMYCyABKA0SDQoFZXZlcnkYDCABKA0SCwoDbnRoGA0gASgNIlYKBUZhdWx0EgoKAmlkGAEgASgNEiEKBHJ1bGUYAiABKAsyEy5rdWJ1bi50ZXN0LnYxLlJ1bGUSDAoEaGl0cxgDIAEoDRIQCgh3YXJuaW5ncxgEIAMoCSINCgtMaXN0UmVxdWVzdCI0CgxMaXN0UmVzcG9uc2USJAoGZmF1bHRzGAEgAygLMhQua3VidW4udGVzdC52MS5GYXVsdCIbCg1SZW1vdmVSZXF1ZXN0EgoKAmlkGAEgASgNIg4KDENsZWFyUmVxdWVzdCIPCg1DbGVhclJlc3BvbnNlMoIBCgVDbG9jaxI6CgNOb3cSGS5rdWJ1bi50ZXN0LnYxLk5vd1JlcXVlc3QaEy5rdWJ1bi50ZXN0LnYxLlRpbWUiA5ACARI9CgdBZHZhbmNlEh0ua3VidW4udGVzdC52MS5BZHZhbmNlUmVxdWVzdBoTLmt1YnVuLnRlc3QudjEuVGltZTKCAgoGRmF1bHRzEjAKA0FkZBITLmt1YnVuLnRlc3QudjEuUnVsZRoULmt1YnVuLnRlc3QudjEuRmF1bHQSRAoETGlzdBIaLmt1YnVuLnRlc3QudjEuTGlzdFJlcXVlc3QaGy5rdWJ1bi50ZXN0LnYxLkxpc3RSZXNwb25zZSIDkAIBEjwKBlJlbW92ZRIcLmt1YnVuLnRlc3QudjEuUmVtb3ZlUmVxdWVzdBoULmt1YnVuLnRlc3QudjEuRmF1bHQSQgoFQ2xlYXISGy5rdWJ1bi50ZXN0LnYxLkNsZWFyUmVxdWVzdBocLmt1YnVuLnRlc3QudjEuQ2xlYXJSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChhrdWJ1bi90ZXN0L3YxL3Rlc3QucHJvdG8SDWt1YnVuLnRlc3QudjEiDAoKTm93UmVxdWVzdCImCg5BZHZhbmNlUmVxdWVzdBIUCgxtaWxsaXNlY29uZHMYASABKAMiRwoEVGltZRIUCgxtaWxsaXNlY29uZHMYASABKAMSKQoId2FybmluZ3MYAiABKAsyFy5rdWJ1bi50ZXN0LnYxLldhcm5pbmdzIhwKCFdhcm5pbmdzEhAKCG1lc3NhZ2VzGAEgAygJIuEBCgRSdWxlEgwKBHR5cGUYASABKAkSDQoFdXNlcnMYAiADKAkSDQoFdmVyYnMYAyADKAkSEQoJcmVzb3VyY2VzGAQgAygJEhIKCm5hbWVzcGFjZXMYBSADKAkSDQoFbmFtZXMYBiADKAkSDAoEY29kZRgHIAEoDRIPCgdtZXNzYWdlGAggASgJEhsKE3JldHJ5X2FmdGVyX3NlY29uZHMYCSABKA0SEAoIZGVsYXlfbXMYCiABKA0SDQoFdGltZXMYCyABKA0SDQoFZXZlcnkYDCABKA0SCwoDbnRoGA0gASgNIm8KBUZhdWx0EgoKAmlkGAEgASgNEiEKBHJ1bGUYAiABKAsyEy5rdWJ1bi50ZXN0LnYxLlJ1bGUSDAoEaGl0cxgDIAEoDRIpCgh3YXJuaW5ncxgEIAEoCzIXLmt1YnVuLnRlc3QudjEuV2FybmluZ3MiDQoLTGlzdFJlcXVlc3QiNAoMTGlzdFJlc3BvbnNlEiQKBmZhdWx0cxgBIAMoCzIULmt1YnVuLnRlc3QudjEuRmF1bHQiGwoNUmVtb3ZlUmVxdWVzdBIKCgJpZBgBIAEoDSIOCgxDbGVhclJlcXVlc3QiDwoNQ2xlYXJSZXNwb25zZTKCAQoFQ2xvY2sSOgoDTm93Ehkua3VidW4udGVzdC52MS5Ob3dSZXF1ZXN0GhMua3VidW4udGVzdC52MS5UaW1lIgOQAgESPQoHQWR2YW5jZRIdLmt1YnVuLnRlc3QudjEuQWR2YW5jZVJlcXVlc3QaEy5rdWJ1bi50ZXN0LnYxLlRpbWUyggIKBkZhdWx0cxIwCgNBZGQSEy5rdWJ1bi50ZXN0LnYxLlJ1bGUaFC5rdWJ1bi50ZXN0LnYxLkZhdWx0EkQKBExpc3QSGi5rdWJ1bi50ZXN0LnYxLkxpc3RSZXF1ZXN0Ghsua3VidW4udGVzdC52MS5MaXN0UmVzcG9uc2UiA5ACARI8CgZSZW1vdmUSHC5rdWJ1bi50ZXN0LnYxLlJlbW92ZVJlcXVlc3QaFC5rdWJ1bi50ZXN0LnYxLkZhdWx0EkIKBUNsZWFyEhsua3VidW4udGVzdC52MS5DbGVhclJlcXVlc3QaHC5rdWJ1bi50ZXN0LnYxLkNsZWFyUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message kubun.test.v1.NowRequest
@@ -61,11 +61,11 @@ export type Time = Message<"kubun.test.v1.Time"> & {
   milliseconds: bigint;
 
   /**
-   * From Advance: the work that never settles, which it has slowed down in order to finish.
+   * Only in the response of Advance: the work that never settles, and was slowed down.
    *
-   * @generated from field: repeated string slowed_loops = 2;
+   * @generated from field: kubun.test.v1.Warnings warnings = 2;
    */
-  slowedLoops: string[];
+  warnings?: Warnings | undefined;
 };
 
 /**
@@ -74,6 +74,23 @@ export type Time = Message<"kubun.test.v1.Time"> & {
  */
 export const TimeSchema: GenMessage<Time> = /*@__PURE__*/
   messageDesc(file_kubun_test_v1_test, 2);
+
+/**
+ * @generated from message kubun.test.v1.Warnings
+ */
+export type Warnings = Message<"kubun.test.v1.Warnings"> & {
+  /**
+   * @generated from field: repeated string messages = 1;
+   */
+  messages: string[];
+};
+
+/**
+ * Describes the message kubun.test.v1.Warnings.
+ * Use `create(WarningsSchema)` to create a new message.
+ */
+export const WarningsSchema: GenMessage<Warnings> = /*@__PURE__*/
+  messageDesc(file_kubun_test_v1_test, 3);
 
 /**
  * A request matches if each list is empty or has its value.
@@ -186,7 +203,7 @@ export type Rule = Message<"kubun.test.v1.Rule"> & {
  * Use `create(RuleSchema)` to create a new message.
  */
 export const RuleSchema: GenMessage<Rule> = /*@__PURE__*/
-  messageDesc(file_kubun_test_v1_test, 3);
+  messageDesc(file_kubun_test_v1_test, 4);
 
 /**
  * @generated from message kubun.test.v1.Fault
@@ -212,9 +229,9 @@ export type Fault = Message<"kubun.test.v1.Fault"> & {
   /**
    * Only in the response of Add: why the rule may never match, such as a misspelled resource.
    *
-   * @generated from field: repeated string warnings = 4;
+   * @generated from field: kubun.test.v1.Warnings warnings = 4;
    */
-  warnings: string[];
+  warnings?: Warnings | undefined;
 };
 
 /**
@@ -222,7 +239,7 @@ export type Fault = Message<"kubun.test.v1.Fault"> & {
  * Use `create(FaultSchema)` to create a new message.
  */
 export const FaultSchema: GenMessage<Fault> = /*@__PURE__*/
-  messageDesc(file_kubun_test_v1_test, 4);
+  messageDesc(file_kubun_test_v1_test, 5);
 
 /**
  * @generated from message kubun.test.v1.ListRequest
@@ -235,7 +252,7 @@ export type ListRequest = Message<"kubun.test.v1.ListRequest"> & {
  * Use `create(ListRequestSchema)` to create a new message.
  */
 export const ListRequestSchema: GenMessage<ListRequest> = /*@__PURE__*/
-  messageDesc(file_kubun_test_v1_test, 5);
+  messageDesc(file_kubun_test_v1_test, 6);
 
 /**
  * @generated from message kubun.test.v1.ListResponse
@@ -252,7 +269,7 @@ export type ListResponse = Message<"kubun.test.v1.ListResponse"> & {
  * Use `create(ListResponseSchema)` to create a new message.
  */
 export const ListResponseSchema: GenMessage<ListResponse> = /*@__PURE__*/
-  messageDesc(file_kubun_test_v1_test, 6);
+  messageDesc(file_kubun_test_v1_test, 7);
 
 /**
  * @generated from message kubun.test.v1.RemoveRequest
@@ -269,7 +286,7 @@ export type RemoveRequest = Message<"kubun.test.v1.RemoveRequest"> & {
  * Use `create(RemoveRequestSchema)` to create a new message.
  */
 export const RemoveRequestSchema: GenMessage<RemoveRequest> = /*@__PURE__*/
-  messageDesc(file_kubun_test_v1_test, 7);
+  messageDesc(file_kubun_test_v1_test, 8);
 
 /**
  * @generated from message kubun.test.v1.ClearRequest
@@ -282,7 +299,7 @@ export type ClearRequest = Message<"kubun.test.v1.ClearRequest"> & {
  * Use `create(ClearRequestSchema)` to create a new message.
  */
 export const ClearRequestSchema: GenMessage<ClearRequest> = /*@__PURE__*/
-  messageDesc(file_kubun_test_v1_test, 8);
+  messageDesc(file_kubun_test_v1_test, 9);
 
 /**
  * @generated from message kubun.test.v1.ClearResponse
@@ -295,7 +312,7 @@ export type ClearResponse = Message<"kubun.test.v1.ClearResponse"> & {
  * Use `create(ClearResponseSchema)` to create a new message.
  */
 export const ClearResponseSchema: GenMessage<ClearResponse> = /*@__PURE__*/
-  messageDesc(file_kubun_test_v1_test, 9);
+  messageDesc(file_kubun_test_v1_test, 10);
 
 /**
  * The time of the API server, the controllers, the scheduler and simulated nodes.
