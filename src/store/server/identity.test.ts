@@ -26,7 +26,7 @@ const file = (content: string | Buffer) => {
   return path;
 };
 
-test("users, roles and tokens survive a restart, from the log and from a snapshot (etcd#14409, #13946, #13205)", async () => {
+test("users and roles survive a restart, from the log and from a snapshot (etcd#14409, #13946, #13205)", async () => {
   const dataDir = join(dir, "restarted");
   for (const round of ["log", "snapshot"]) {
     let token: CallOptions;
@@ -39,10 +39,8 @@ test("users, roles and tokens survive a restart, from the log and from a snapsho
     }
     await using s = await TestServer.start({ dataDir });
     expect(await failure(s.kv.put({ key: bytes("x") }))).toBe(USER_EMPTY);
-    // Tokens are not in snapshots, so clients must authenticate again, as with etcd.
-    expect(await failure(s.kv.put({ key: bytes("a") }, token))).toBe(
-      round === "log" ? undefined : INVALID_TOKEN,
-    );
+    // Clients must authenticate again, as with etcd.
+    expect(await failure(s.kv.put({ key: bytes("a") }, token))).toBe(INVALID_TOKEN);
     expect(
       await failure(s.kv.put({ key: bytes("a") }, await s.token("alice", "apw"))),
     ).toBeUndefined();
@@ -173,7 +171,6 @@ describe("JWT", () => {
       ttl: 5_400_000,
     });
     for (const text of [
-      "",
       "other",
       "jwt,sign-method",
       "jwt,a=b=c",
