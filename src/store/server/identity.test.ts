@@ -170,15 +170,12 @@ describe("JWT", () => {
       method: "RS256",
       ttl: 5_400_000,
     });
-    for (const text of [
-      "other",
-      "jwt,sign-method",
-      "jwt,a=b=c",
-      "jwt,ttl=1s,ttl=2s",
-      "jwt,what=x,sign-method=RS256",
-    ]) {
+    for (const text of ["other", "jwt,sign-method", "jwt,a=b=c", "jwt,ttl=1s,ttl=2s"]) {
       expect([text, refused(text)]).toEqual([text, "auth: invalid auth options"]);
     }
+    expect(refused("jwt,what=x,sign-method=RS256")).toBe(
+      "auth: invalid auth options: unknown option what",
+    );
     expect(refused("jwt,sign-method=none")).toBe("auth: invalid auth signature method");
     expect(refused("jwt,sign-method=HS256,pub-key=x")).toBe("auth: missing key data");
     expect(refused("jwt,sign-method=RS256,priv-key=x,ttl=5")).toBe(
