@@ -31,3 +31,30 @@ test("a rule without a protocol may have named ports, but no numbers", () => {
   }));
   expect(fields("NetworkPolicy", { ingress })).toEqual(["spec.ingress[1].destination.ports"]);
 });
+
+const [v4, v6] = [["10.0.0.0/8"], ["fd00::/8"]];
+
+test.each<[object, string | undefined]>([
+  [{ source: { notNets: ["0.0.0.0/0"] } }, "source"],
+  [{ source: { nets: v4, notNets: v6 } }, "source"],
+  [{ ipVersion: 4, source: { notNets: v6 } }, "source"],
+  [{ source: { nets: v4 }, destination: { nets: v6 } }, "destination"],
+  [{ protocol: 0 }, "protocol"],
+  [{ protocol: "TCP", destination: { ports: [0] } }, "destination.ports"],
+  [{ destination: { services: { name: "db" } } }, "destination.services"],
+  [{ destination: { services: { name: "db", namespace: "shop" } } }, undefined],
+  [{ source: { nets: [...v4, ...v6] }, destination: { notNets: v6 } }, undefined],
+  [{ source: { notNets: ["0.0.0.0/0", ...v6] } }, undefined],
+  [{ protocol: "TCP", destination: { ports: ["0:1023"] } }, undefined],
+])("a rule with %j that denies has an error in %p", (match, field) => {
+  const spec = (action: string): object => ({ egress: [{ action, ...match }] });
+  const kind = "GlobalNetworkPolicy";
+  expect(fields(kind, spec("Deny"))).toEqual(field ? [`spec.egress[0].${field}`] : []);
+  expect(fields(kind, spec("Deny"), spec("Deny"))).toEqual([]);
+  expect(fields(kind, spec("Allow"))).toEqual([]);
+});
+
+test("a namespaced policy need not name the namespace of a Service", () => {
+  const egress = [{ action: "Deny", destination: { services: { name: "db" } } }];
+  expect(fields("NetworkPolicy", { egress })).toEqual([]);
+});

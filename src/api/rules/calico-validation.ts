@@ -44,9 +44,12 @@ const invalidValue = (field: string, value: unknown, detail: string): FieldError
   message: `Invalid value: ${JSON.stringify(value)}: ${detail}`,
 });
 
-type Entity = Partial<Record<"nets" | "ports" | "notPorts", unknown>>;
+interface Entity extends Partial<Record<"nets" | "notNets" | "ports" | "notPorts", unknown>> {
+  services?: { namespace?: unknown };
+}
 
 interface Rule {
+  action?: unknown;
   ipVersion?: unknown;
   protocol?: unknown;
   source?: Entity;
@@ -66,13 +69,57 @@ function* numericPortErrors(rule: Rule, path: string): Iterable<FieldError> {
     }
 }
 
-/** Only a named port has a protocol of its own. Checking each port would exceed CEL's cost limit. */
-export function* missingProtocolErrors(object: KubeObject): Iterable<FieldError> {
+function* rulesOf(object: KubeObject): Iterable<[rule: Rule, path: string]> {
   for (const direction of ["ingress", "egress"]) {
     const rules = (object as { spec?: Record<string, unknown> }).spec?.[direction];
     if (!Array.isArray(rules)) continue;
     for (const [i, rule] of (rules as (Rule | null)[]).entries())
-      if (rule && !rule.protocol) yield* numericPortErrors(rule, `spec.${direction}[${i}]`);
+      if (rule) yield [rule, `spec.${direction}[${i}]`];
+  }
+}
+
+/** Only a named port has a protocol of its own. Checking each port would exceed CEL's cost limit. */
+export function* missingProtocolErrors(object: KubeObject): Iterable<FieldError> {
+  for (const [rule, path] of rulesOf(object))
+    if (!rule.protocol) yield* numericPortErrors(rule, path);
+}
+
+const textsOf = (list: unknown): string[] => (Array.isArray(list) ? list.map(String) : []);
+
+/** `notNets`, too, limits a rule to the IP versions that it names. */
+function canMatch(entity: Entity | undefined, version: number): boolean {
+  const [nets, notNets] = [textsOf(entity?.nets), textsOf(entity?.notNets)];
+  const hasVersion = (net: string): boolean => net.includes(":") === (version === 6);
+  return (
+    [nets, notNets].every((list) => list.length === 0 || list.some(hasVersion)) &&
+    !notNets.some((net) => hasVersion(net) && net.endsWith("/0"))
+  );
+}
+
+/**
+ * Finds what makes a rule miss the traffic that it is meant for. Upstream rejects these in any rule,
+ * but one that allows too little does no harm.
+ */
+function* ineffectiveRuleErrors(kind: string, rule: Rule, path: string): Iterable<FieldError> {
+  if (kind.startsWith("Staged") || (rule.action !== "Deny" && rule.action !== "Pass")) return;
+  const { ipVersion, protocol, source, destination } = rule;
+  if (protocol === 0)
+    yield invalidValue(`${path}.protocol`, 0, "protocol number invalid: omit it to match any");
+  let versions = ipVersion ? [Number(ipVersion)] : [4, 6];
+  for (const [side, entity] of Object.entries({ source, destination })) {
+    const { nets, notNets, ports, services } = entity ?? {};
+    if (textsOf(ports).join() === "0")
+      yield invalidValue(`${path}.${side}.ports`, ports, "port number must be between 1 and 65535");
+    if (kind === "GlobalNetworkPolicy" && services && !services.namespace)
+      yield invalidValue(`${path}.${side}.services`, services, "must specify a namespace");
+    if (versions.length === 0) continue;
+    versions = versions.filter((version) => canMatch(entity, version));
+    if (versions.length === 0)
+      yield invalidValue(
+        `${path}.${side}`,
+        { nets, notNets },
+        "the rule matches no traffic: use CIDRs of one IP version, and no catch-all CIDR in notNets",
+      );
   }
 }
 
@@ -125,6 +172,7 @@ export function calicoValueErrors(
   const errors = [
     ...errorsIn((object as { spec?: unknown }).spec, "spec"),
     ...missingProtocolErrors(object),
+    ...[...rulesOf(object)].flatMap(([rule, path]) => [...ineffectiveRuleErrors(kind, rule, path)]),
   ];
   if (!old || errors.length === 0) return errors;
   const known = new Set(calicoValueErrors(kind, old).map(({ message }) => message));

@@ -9,6 +9,9 @@ const omittedIfZero = new Set([
   ...["cidr", "matchOperator", "source"],
   ...["interfaceName", "types", "nets", "notNets", "ports", "notPorts"],
   ...["selector", "notSelector", "namespaceSelector"],
+  ...["natOutgoingAddress", "mac", "ipv4Gateway", "ipv6Gateway", "ipv4Address", "ipv6Address"],
+  ...["ipv4IPIPTunnelAddr", "ipv4VXLANTunnelAddr", "ipv6VXLANTunnelAddr"],
+  ...["vxlanTunnelMACAddr", "vxlanTunnelMACAddrV6", "interfaceIPv4Address", "interfaceIPv6Address"],
 ]);
 
 const asFields = ["asNumber", "localASNumber", "asPathPrefix", "prefix"];
@@ -19,6 +22,8 @@ const isZero = (value: unknown): boolean =>
   value === "" || value === 0 || (Array.isArray(value) && value.length === 0);
 
 function convert(value: unknown, field: string, zero: null | undefined): unknown {
+  // On etcd, upstream accepts a CIDR twice, as in merged block lists. The schema has sets.
+  if (Array.isArray(value) && /^(nets|notNets)$/.test(field)) return [...new Set(value)];
   if (Array.isArray(value)) return value.map((item) => convert(item, field, undefined));
   if (typeof value === "string") {
     if (asFields.includes(field)) return parseAs(value);

@@ -34,3 +34,8 @@ test("a staged deletion gets no policy types", () => {
   setClientDefaults("StagedGlobalNetworkPolicy", policy);
   expect(policy.spec).toEqual({ stagedAction: "Delete" });
 });
+
+test("an empty address is left out, and a repeated CIDR is written once", () => {
+  const spec = { bgp: { ipv4IPIPTunnelAddr: "" }, nets: ["10.0.0.0/8", "10.0.0.0/8"] };
+  expect(asGoWrites(spec, false)).toEqual({ bgp: {}, nets: ["10.0.0.0/8"] });
+});

@@ -99,6 +99,7 @@ export function contract(start: (stack: AsyncDisposableStack) => Promise<CalicoD
       { action: "Permit" },
       { action: "Allow", destination: { ports: [80] } },
       { action: "Allow", http: {} },
+      { action: "Deny", source: { nets: ["10.0.0.0/8"], notNets: ["fd00::/8"] } },
     ])
       expect(await reasonOf(create(policies, "p", { ingress: [rule] }))).toBe("Invalid");
     expect(

@@ -62,7 +62,7 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
       file,
       `{apiVersion: projectcalico.org/v3, kind: NetworkPolicy, metadata: {name: late.a, namespace: default}, spec: {tier: late}}
 ---
-{apiVersion: projectcalico.org/v3, kind: Tier, metadata: {name: late}, spec: {order: 5}}`,
+{apiVersion: projectcalico.org/v3, kind: Tier, metadata: {name: late}}`,
     );
     expect(await calicoctl("apply", "-f", file)).toBe("Successfully applied 2 resource(s)\n");
     expect(await calicoctl("delete", "-f", file, "-n", "staging")).toContain(

@@ -71,6 +71,7 @@ export function prepareSpec(
 ): void {
   checkSyntax(collection.kind, objectOrPatch);
   const object = objectOrPatch as { spec?: unknown } | null;
+  if (object && !isPatch) object.spec ??= {};
   if (object?.spec) object.spec = asGoWrites(object.spec, isPatch);
 }
 
