@@ -5,7 +5,7 @@ import { lacks } from "../../testing/needs.ts";
 import { DEADLINE } from "../../testing/until.ts";
 
 test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
-  "a pod with IPv6 adds no address to its host, and its routes return after its link was down",
+  "a pod adds no address to its host, keeps its routes from another pod, and gets them back after its link was down",
   async () => {
     const script = join(import.meta.dir, "testing/link-host.ts");
     const { stdout, stderr } = await run(["unshare", "--net", process.execPath, script], {
@@ -16,6 +16,9 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
       addresses: "",
       before: [true, true],
       after: [true, true],
+      refusals: ["10.7.0.1", "fd07::1"].map((address) =>
+        expect.stringContaining(`route to ${address} already exists`),
+      ),
     });
   },
 );

@@ -5,7 +5,7 @@ import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts"
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
-import { aliasCommand, routeCommands } from "../model/pod-routes.ts";
+import { aliasCommand, type PodRoutes, routeCommands } from "../model/pod-routes.ts";
 import { forwardingSysctls, hostSysctls } from "../model/workload-sysctls.ts";
 import { type Limits, tbfCommand } from "./bandwidth.ts";
 
@@ -20,6 +20,8 @@ const GATEWAY_V6 = "fe80::ecee:eeff:feee:eeee";
 
 export interface PodLink {
   host: string;
+  /** What the host's ends of all pods' links begin with. */
+  linkPrefix: string;
   /** The interface name inside the pod. */
   ifName: string;
   /** Path of the pod's network namespace. */
@@ -84,6 +86,40 @@ function disableIPv6(link: string): void {
   if (existsSync(file)) writeFileSync(file, "1");
 }
 
+/**
+ * Replaces a leftover route, as to the node that had the address before. Throws if another pod has
+ * the address, which IPAM forgets after `calicoctl ipam release` or a restore of its datastore.
+ */
+async function addRoutes(
+  ip: IpRoute,
+  routes: PodRoutes,
+  { linkPrefix, recordsRoutes }: PodLink,
+): Promise<void> {
+  const apply = (verb: "add" | "replace"): Promise<void> =>
+    ip.applyOrThrow("ip", [
+      `link set ${routes.link} up`,
+      ...routeCommands(verb, routes),
+      ...(recordsRoutes ? [aliasCommand(routes)] : []),
+    ]);
+  try {
+    return await apply("add");
+  } catch {
+    // Any error but that of an existing route comes again below.
+  }
+  const taken = (await ip.routes()).find(
+    ({ dst, dev, table = "main" }) =>
+      table === "main" &&
+      routes.addresses.includes(dst) &&
+      dev !== routes.link &&
+      dev?.startsWith(linkPrefix),
+  );
+  if (taken)
+    throw new Error(
+      `route to ${taken.dst} already exists for an interface other than ${routes.link}: delete the pod behind ${taken.dev}, whose address IPAM has released`,
+    );
+  await apply("replace");
+}
+
 export async function connect(link: PodLink): Promise<{ mac: string }> {
   const { host, ifName, netns, mtu, addresses, limits = {} } = link;
   const hasIPv6 = addresses.some(({ family }) => family === "IPv6");
@@ -100,6 +136,7 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
   inNamespace("net", netns, () => {
     for (const which of hasIPv6 ? ["all", "default"] : [])
       writeFileSync(`${ownSysctlRoot()}/net/ipv6/conf/${which}/disable_ipv6`, "0");
+    if (hasIPv6) writeFileSync(`${ownSysctlRoot()}/net/ipv6/conf/${ifName}/accept_dad`, "0");
     for (const { family } of addresses)
       writeFileSync(`${ownSysctlRoot()}/${forwardingSysctls[family]}`, link.forwards ? "1" : "0");
   });
@@ -114,11 +151,7 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
     addresses: addresses.map(formatAddress),
     mac: link.withoutLinkLocal ? mac : undefined,
   };
-  await ip.applyOrThrow("ip", [
-    `link set ${host} up`,
-    ...routeCommands("replace", routes),
-    ...(link.recordsRoutes ? [aliasCommand(routes)] : []),
-  ]);
+  await addRoutes(ip, routes, link);
   return { mac };
 }
 
@@ -137,8 +170,11 @@ export async function disconnect({
   ifName,
   netns,
 }: Pick<PodLink, "ifName" | "netns">): Promise<void> {
-  if (isNamespace(netns))
-    await new IpRoute(enterNamespace(netns)).apply("ip", [`link del ${ifName}`]);
+  if (!isNamespace(netns)) return;
+  const [result] = await new IpRoute(enterNamespace(netns)).apply("ip", [`link del ${ifName}`]);
+  const { failed } = result!;
+  if (failed !== undefined && !/Cannot find device|No such device/.test(failed))
+    throw new Error(`failed to delete ${ifName} of the pod: ${failed}`);
 }
 
 /** Throws if the interface, an address or a route is missing. */
@@ -147,7 +183,7 @@ export async function check({
   ifName,
   netns,
   addresses,
-}: Omit<PodLink, "mtu">): Promise<void> {
+}: Omit<PodLink, "mtu" | "linkPrefix">): Promise<void> {
   if (!linkExists(host)) throw new Error(`link ${host} not found`);
   const [listed] = await new IpRoute(enterNamespace(netns)).list<{
     addr_info: { local: string }[];

@@ -213,6 +213,7 @@ class Plugins {
       const limits = request.limits ?? {};
       const { mac } = await connect({
         host,
+        linkPrefix: this.#o.linkPrefix,
         ifName,
         netns,
         addresses,
