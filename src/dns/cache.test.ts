@@ -69,3 +69,9 @@ test.each([
   const entry = put(cache, address(10));
   expect<number[]>(hits.filter((now) => cache.shouldPrefetch(entry, now))).toEqual([...expected]);
 });
+
+test("a name outside the cache's zones is not cached, and keeps its TTL", () => {
+  const cache = new AnswerCache({ ...config, zones: ["other.test"] });
+  expect(ttlsAt(put(cache, address(99)), 0)[0]![1]).toBe(99);
+  expect(cache.size).toBe(0);
+});

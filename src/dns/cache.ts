@@ -4,7 +4,7 @@
 import { getUint32 } from "../platform/big-endian.ts";
 import { LruCache } from "../platform/lru-cache.ts";
 import { withoutOpt } from "./forwarded-reply.ts";
-import { type CacheConfig, isInZones } from "./model/config.ts";
+import { type CacheConfig, disabledCacheConfig, isInZones } from "./model/config.ts";
 import { putU32, Rcode, RecordType, type ScannedRecord, scanResponse } from "./wire.ts";
 
 export interface CacheEntry {
@@ -39,6 +39,9 @@ export function defaultCacheConfig(ttl: number): CacheConfig {
     stale: { maxAge: 86_400_000, clientTimeout: 1800, answerTtl: 30 },
   };
 }
+
+export const isCachedZone = (name: string, { zones }: CacheConfig): boolean =>
+  !zones || isInZones(name, zones);
 
 export class AnswerCache {
   readonly #config: CacheConfig;
@@ -104,7 +107,9 @@ export class AnswerCache {
     const ownTtls = records.map(
       (r) => [r.ttlOffset, getUint32(message, r.ttlOffset) & 0x7fffffff] as const,
     );
-    const { success, denial, servfailTtl, stale } = this.#config;
+    const { success, denial, servfailTtl, stale } = isCachedZone(name, this.#config)
+      ? this.#config
+      : disabledCacheConfig;
     const { ttl, min, capacity, except } = negative ? denial : success;
     const shortest = minTtl(ownTtls, ttl);
     const responseTtl = negative ? negativeTtl(message, records, shortest) : shortest;

@@ -4,6 +4,7 @@ import { getUint16 } from "../platform/big-endian.ts";
 import { copyBytes } from "../platform/bytes.ts";
 import { shuffled } from "./model/shuffle.ts";
 import {
+  AA,
   AD,
   flagsOf,
   OPT_BYTES,
@@ -45,12 +46,14 @@ function shuffleAddresses(b: Uint8Array, records: readonly ScannedRecord[], type
  * Gives a response without OPT this query's ID, flags and case, and the given TTLs. It keeps the
  * records that fit into `limit` bytes, because some clients, such as musl before 1.2.4, never
  * retry over TCP.
+ * @param isCached As in CoreDNS, such a response is authoritative, because old resolvers drop others.
  */
 export function encodeForwardedReply(
   query: Query,
   message: Uint8Array,
   ttls: readonly (readonly [at: number, ttl: number])[],
   limit: number,
+  isCached: boolean,
 ): Uint8Array {
   const { records, rcode, questionEnd, truncated } = scanResponse(message);
   const optBytes = query.edns ? OPT_BYTES : 0;
@@ -64,10 +67,11 @@ export function encodeForwardedReply(
   const kept = records.filter(({ end }) => end + optBytes <= limit);
   const isTruncated = truncated || (records[kept.length]?.section ?? "additional") !== "additional";
   const authenticData = query.wantsAuthenticData ? getUint16(message, 2) & AD : 0;
+  const authoritative = isCached ? AA : getUint16(message, 2) & AA;
   const count = (section: ScannedRecord["section"]): number =>
     kept.filter((r) => r.section === section).length;
   putU16(b, 0, query.id);
-  putU16(b, 2, flagsOf(query, rcode, authenticData | (isTruncated ? TC : 0)));
+  putU16(b, 2, flagsOf(query, rcode, authoritative | authenticData | (isTruncated ? TC : 0)));
   putU16(b, 6, count("answer"));
   putU16(b, 8, count("authority"));
   putU16(b, 10, count("additional") + (query.edns ? 1 : 0));

@@ -2,7 +2,7 @@
 // CoreDNS's order.
 
 import { type Logger, logger } from "../platform/log.ts";
-import { capTtls, ttlsAt } from "./cache.ts";
+import { capTtls, isCachedZone, ttlsAt } from "./cache.ts";
 import { encodeForwardedReply } from "./forwarded-reply.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Answer } from "./model/answer.ts";
@@ -122,7 +122,7 @@ export class Handler {
   #serveBlock(block: ServerBlock, query: Query, limit: number, from: string): PendingAnswer {
     const { ttlLimits, logs } = block;
     let answer = this.#resolveWithRewrites(block, query, limit, 0);
-    if (ttlLimits)
+    if (ttlLimits && isCachedZone(query.name, ttlLimits))
       answer = andThen(answer, (a) => {
         for (const bytes of [a.bytes, ...(a.rotations ?? [])]) capTtls(bytes, ttlLimits);
         return a;
@@ -358,7 +358,13 @@ export class Handler {
       if ("rcode" in outcome) return this.#errorResponse(query, limit, outcome.rcode);
       const { message } = outcome.cached;
       return {
-        bytes: encodeForwardedReply(query, message, ttlsAt(outcome.cached, Date.now()), limit),
+        bytes: encodeForwardedReply(
+          query,
+          message,
+          ttlsAt(outcome.cached, Date.now()),
+          limit,
+          outcome.hit,
+        ),
         rcode: message[3]! & 15,
         type: query.type,
       };

@@ -32,7 +32,7 @@ export const CLASS_IN = 1;
 
 /** Bits of the header's flags. */
 const QR = 0x8000;
-const AA = 0x0400;
+export const AA = 0x0400;
 export const TC = 0x0200;
 const RD = 0x0100;
 const RA = 0x0080;

@@ -12,22 +12,15 @@ import {
 } from "./values.ts";
 
 const MAX_TTL = 2 ** 31 - 1;
-/** CoreDNS's smallest cache, which it also makes for a capacity of 0. */
+/** CoreDNS's smallest cache. */
 const MIN_CAPACITY = 1024;
-const disabled: CacheLimits = { ttl: 0, min: 0, capacity: 0, except: [""] };
-/** The configuration without a `cache` directive. */
-export const disabledCacheConfig: CacheConfig = {
-  success: disabled,
-  denial: disabled,
-  servfailTtl: 0,
-};
 
 function parseLimits(option: Directive, before: CacheLimits): CacheLimits {
   checkArgCount(option, option, 1, 3);
   const [capacity, ttl, min] = option.args;
   return {
     ...before,
-    capacity: parseIntegerArg(capacity, option, [0, 10_000_000]) || MIN_CAPACITY,
+    capacity: Math.max(MIN_CAPACITY, parseIntegerArg(capacity, option, [0, 10_000_000])),
     ...(ttl === undefined ? {} : { ttl: parseIntegerArg(ttl, option, [1, MAX_TTL]) }),
     ...(min === undefined ? {} : { min: parseIntegerArg(min, option, [0, MAX_TTL]) }),
   };
@@ -75,12 +68,8 @@ export function parseCache(directive: Directive, zones: readonly string[]): Cach
     zones,
     directive,
   );
-  if (cachedZones !== zones && cachedZones.join() !== zones.join())
-    throw directiveError(
-      directive,
-      "zone arguments are not supported: put the directive in a server block for those zones",
-    );
   let config: CacheConfig = {
+    ...(cachedZones === zones ? {} : { zones: cachedZones }),
     success: { ttl: maxTtl ?? 3600, min: 5, capacity: 9984, except: [] },
     denial: { ttl: maxTtl ?? 1800, min: 5, capacity: 9984, except: [] },
     servfailTtl: 5,

@@ -217,7 +217,6 @@ test.each([
   ["hosts {; ttl 1 {; x; }; }", "takes no block"],
   ["hosts /etc/hosts a..b", "is not a domain name"],
   ["cache; cache", "appears twice"],
-  ["cache 30 test", "zone arguments are not supported"],
   ["cache {; success; }", "takes 1 to 3 arguments"],
   ["cache {; serve_stale 1h later; }", "neither immediate nor verify"],
   ["cache {; serve_stale 1h immediate 1s; }", "takes no timeout"],
@@ -254,7 +253,7 @@ test.each([
 test.each<[string, object]>([
   [
     "cache 30 . {; success 1; denial 2 9 0; }",
-    { cache: { success: { capacity: 1, ttl: 30, min: 5 }, denial: { ttl: 9, min: 0 } } },
+    { cache: { success: { capacity: 1024, ttl: 30, min: 5 }, denial: { ttl: 9, min: 0 } } },
   ],
   [
     "cache {; serve_stale 1m verify; }",
@@ -269,6 +268,7 @@ test.each<[string, object]>([
     "cache {; prefetch 2 1s 90%; }",
     { cache: { prefetch: { window: 1000, remainingFraction: 0.9 } } },
   ],
+  ["cache 30 test", { cache: { zones: ["test"] } }],
   ["cache {; disable denial; }", { cache: { denial: { except: [""] } } }],
   ["hosts /etc/hosts fd00::/12", { hosts: { zones: ["0.d.f.ip6.arpa"] } }],
   ["rewrite ttl a 30-", { rewrites: [{ rewrite: { min: 30, max: 2 ** 31 - 1 } }] }],

@@ -5,6 +5,7 @@ import { createRequire, lacksRequire } from "../../platform/require.ts";
 import {
   type AnswerClass,
   ConfigError,
+  disabledCacheConfig,
   type HostsConfig,
   isInZones,
   type KubernetesConfig,
@@ -12,7 +13,7 @@ import {
   reverseRoots,
   type ServerConfig,
 } from "../model/config.ts";
-import { disabledCacheConfig, parseCache } from "./cache.ts";
+import { parseCache } from "./cache.ts";
 import { type ForwardContext, parseForward } from "./forward.ts";
 import { type Block, type Directive, type ParserContext, parseServerBlocks } from "./parser.ts";
 import { parseRewriteRule } from "./rewrite.ts";

@@ -90,6 +90,8 @@ export interface CacheLimits {
 }
 
 export interface CacheConfig {
+  /** Set if the cache is only for some of the server block's zones. */
+  zones?: readonly string[];
   success: CacheLimits;
   denial: CacheLimits;
   /** Seconds for which SERVFAIL is cached. */
@@ -112,6 +114,14 @@ export interface CacheConfig {
     remainingFraction: number;
   };
 }
+
+const disabled: CacheLimits = { ttl: 0, min: 0, capacity: 0, except: [""] };
+/** The configuration without a `cache` directive. */
+export const disabledCacheConfig: CacheConfig = {
+  success: disabled,
+  denial: disabled,
+  servfailTtl: 0,
+};
 
 /**
  * Matches the names that a rule applies to. As in CoreDNS, `text` has a trailing dot, so a match

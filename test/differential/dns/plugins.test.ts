@@ -166,6 +166,11 @@ for (const side of sides)
       expect(ttlOf(await ask("short.test"))).toBeGreaterThan(1);
     });
 
+    test("a response from the cache is authoritative", async () => {
+      await ask("long.test");
+      await eventually(async () => expect((await ask("long.test")).flag_aa).toBe(true));
+    });
+
     test("REFUSED is not cached", async () => {
       const count = (): number => resolver.queries.filter((q) => q.includes("refused.test")).length;
       await ask("refused.test");
