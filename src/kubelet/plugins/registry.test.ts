@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
@@ -68,4 +68,31 @@ test("a plugin in a subdirectory is registered, and unregistered once the API se
   rmSync(nested, { recursive: true });
   await after(3);
   expect(calls).toEqual(["register", "unregister", "unregister"]);
+});
+
+test("a failed registration is first retried after half a second", async () => {
+  await using undo = new AsyncDisposableStack();
+  const rootDir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-plugins-")), (dir) =>
+    rmSync(dir, { recursive: true }),
+  );
+  let attempts = 0;
+  const handler: PluginHandler = {
+    async register() {
+      if (++attempts === 1) throw new Error("not yet");
+    },
+    async unregister() {},
+  };
+  const clock = new SimulatedClock();
+  const registry = undo.adopt(
+    new PluginRegistry({ rootDir, handlers: { CSIPlugin: handler }, log: logger("test"), clock }),
+    (made) => made.stop(),
+  );
+  mkdirSync(registryDir(rootDir));
+  const driver = undo.use(await TestCsiDriver.start(join(rootDir, "driver")));
+  const status = driver.register(registryDir(rootDir));
+  await until("the socket", () => readdirSync(registryDir(rootDir)).length > 0);
+  await registry.rescan();
+  expect(await status).toContain("not yet");
+  clock.advance(500);
+  await until("the second attempt", () => attempts > 1);
 });

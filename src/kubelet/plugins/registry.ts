@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { readdirOrEmpty } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
+import { backoffDelay } from "../../platform/time/backoff.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
@@ -44,8 +45,8 @@ export interface PluginRegistryOptions {
 }
 
 const REGISTRATION_TIMEOUT = 10_000;
-/** Milliseconds between registration retries. */
-const RETRY_DELAY = 10_000;
+/** A plugin's socket exists a moment before it answers, so the first retries come soon. */
+const retryBackoff = { initial: 500, max: 10_000 };
 /** Milliseconds to wait for one plugin's registration before moving on to the next plugin. */
 const MAX_DELAY = 5000;
 
@@ -90,6 +91,8 @@ export class PluginRegistry {
   #timer: Timer | undefined;
   #scanning: Promise<void> | undefined;
   #rescanPending = false;
+  /** The timed scans since the directory last changed. */
+  #retries = 0;
   #stopped = false;
 
   constructor(options: PluginRegistryOptions) {
@@ -100,7 +103,10 @@ export class PluginRegistry {
   async start(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o750 });
     try {
-      this.#watcher = watchDirectory(this.#dir, () => void this.rescan());
+      this.#watcher = watchDirectory(this.#dir, () => {
+        this.#retries = 0;
+        void this.rescan();
+      });
     } catch (error) {
       // The inotify watch limit may be exhausted.
       this.#o.log.warn(
@@ -160,7 +166,8 @@ export class PluginRegistry {
     }
     this.#timer?.cancel();
     if ((!needsRetry && this.#watcher) || this.#stopped) return;
-    this.#timer = this.#o.clock.after(RETRY_DELAY, () => void this.rescan(), UNREF);
+    const delay = backoffDelay(retryBackoff, this.#retries++);
+    this.#timer = this.#o.clock.after(delay, () => void this.rescan(), UNREF);
   }
 
   /** Never throws, because the plugin's next socket still has to be registered. */
