@@ -14,6 +14,7 @@ import { DnsServer } from "./mod.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import { parseResolvConf } from "./resolv-conf.ts";
 import { answerData, FakeUpstream, Relay, sendQuery } from "./testing.ts";
+import { Upstreams } from "./upstreams.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
@@ -205,4 +206,31 @@ describe("resolv.conf", () => {
   for (const [text, servers] of rows)
     test(`${JSON.stringify(text)} names ${servers.length}`, () =>
       expect(parseResolvConf(text)).toEqual(servers));
+});
+
+describe("the policy", () => {
+  /** The orders of three servers for successive queries, such as "021". */
+  async function orders(policy: "random" | "round_robin", queries: number): Promise<string[]> {
+    const fakes = await Promise.all([0, 1, 2].map(() => FakeUpstream.start()));
+    try {
+      const list = fakes.map(({ port }) => ({ host: "127.0.0.1", port }));
+      const upstreams = new Upstreams({ list: () => list, policy, onChange() {}, now: () => 0 });
+      return Array.from({ length: queries }, () =>
+        upstreams
+          .inOrder()
+          .map(({ port }) => list.findIndex((server) => server.port === port))
+          .join(""),
+      );
+    } finally {
+      for (const fake of fakes) fake.stop();
+    }
+  }
+
+  test("round_robin moves each server to the front in turn, as CoreDNS does", async () => {
+    expect(await orders("round_robin", 4)).toEqual(["102", "201", "012", "102"]);
+  });
+
+  test("random gives every order", async () => {
+    expect(new Set(await orders("random", 1000)).size).toBe(6);
+  });
 });

@@ -4,6 +4,7 @@ import { type Logger, logger } from "../platform/log.ts";
 import { backoffDelay } from "../platform/time/backoff.ts";
 import { exchange } from "./exchange.ts";
 import type { ForwardConfig } from "./model/config.ts";
+import { shuffled } from "./model/shuffle.ts";
 import { type UpstreamAddress, upstreamName } from "./model/upstream.ts";
 import { encodeQuestion, RecordType } from "./wire.ts";
 
@@ -83,11 +84,10 @@ export class Upstreams {
   #applyPolicy(list: readonly UpstreamAddress[]): readonly UpstreamAddress[] {
     const { policy = "sequential" } = this.#options;
     if (list.length < 2 || policy === "sequential") return list;
-    const first =
-      policy === "random"
-        ? Math.floor(Math.random() * list.length)
-        : this.#roundRobin++ % list.length;
-    return [...list.slice(first), ...list.slice(0, first)];
+    // A rotation would send all of a failing server's queries to its successor.
+    if (policy === "random") return shuffled(list);
+    const first = ++this.#roundRobin % list.length;
+    return [list[first]!, ...list.toSpliced(first, 1)];
   }
 
   hasUsable(): boolean {
