@@ -42,6 +42,11 @@ test("/healthz reports whether the node is eligible, and /livez only whether the
   expect((await request(handleHealthRequest, "/livez", { isNodeTerminating: true }))[0]).toBe(200);
 });
 
+test("the health checks have upstream's content type", () => {
+  const { headers } = handleHealthRequest(status, new Request("http://node/livez"));
+  expect(headers.get("content-type")).toBe("application/json");
+});
+
 test.each<[string, Partial<typeof status>, number[]]>([
   ["the API server is down", { notReady: () => "watch of services: refused" }, [200, 200, 503]],
   ["a change stays unapplied", { syncHealth: { isStuck: true, lastUpdated: 0 } }, [503, 503, 503]],

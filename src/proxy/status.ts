@@ -61,7 +61,8 @@ function health(status: ProxyStatus, path: HealthPath): Response {
     healthy: isWorking,
     ...(lastUpdated === undefined ? {} : { status: { IPv4: ofFamily, IPv6: ofFamily } }),
   };
-  return Response.json(body, { status: code, headers: noSniff });
+  const headers = { "content-type": "application/json", ...noSniff };
+  return new Response(JSON.stringify(body), { status: code, headers });
 }
 
 /** Handles requests on the healthz address. */
