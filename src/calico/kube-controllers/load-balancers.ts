@@ -116,22 +116,22 @@ export interface LoadBalancerPlan {
 }
 
 /**
- * Parses an annotation as a JSON list of strings. Returns undefined if the annotation is missing,
- * and throws if it is invalid.
+ * Parses an annotation as a JSON list of strings. Returns undefined if the annotation is missing or
+ * lists nothing, and throws if it is invalid.
  */
 function parseListAnnotation({ metadata }: coreV1.Service, key: string): string[] | undefined {
   const text = metadata.annotations?.[key];
   if (!text) return undefined;
-  const invalid = `the annotation ${key} must be a JSON list of one or more strings, not ${text}`;
+  const invalid = `the annotation ${key} must be a JSON list of strings, not ${text}`;
   let list: unknown;
   try {
-    list = JSON.parse(text);
+    list = JSON.parse(text) ?? [];
   } catch (cause) {
     throw new Error(invalid, { cause });
   }
-  if (!Array.isArray(list) || list.length === 0 || list.some((item) => typeof item !== "string"))
+  if (!Array.isArray(list) || list.some((item) => typeof item !== "string"))
     throw new Error(invalid);
-  return list;
+  return list.length > 0 ? list : undefined;
 }
 
 function requestedAddresses(
@@ -139,7 +139,13 @@ function requestedAddresses(
   pools: readonly IpPool[],
 ): Address[] | undefined {
   const families = familiesOf(service);
-  const addresses = parseListAnnotation(service, IPS_ANNOTATION)?.map((text) => {
+  const listed = parseListAnnotation(service, IPS_ANNOTATION);
+  // A manifest for dual-stack clusters has an address that a single-stack Service cannot use.
+  const usable = listed?.filter((text) => {
+    const address = parseAddress(text);
+    return !address || families.includes(address.family);
+  });
+  const addresses = (usable?.length ? usable : listed)?.map((text) => {
     const address = parseAddress(text);
     if (!address || !families.includes(address.family))
       throw new Error(`${IPS_ANNOTATION}: ${text} is not an ${families.join(" or ")} address`);
