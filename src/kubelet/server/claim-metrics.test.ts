@@ -1,16 +1,17 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 import { ClaimMetrics } from "./claim-metrics.ts";
 
 const size = (bytes: number) => ({ bytes, inodes: bytes / 10 });
 const pod = (name: string, volumes: coreV1.Volume[]): coreV1.Pod => ({
-  metadata: { name, namespace: "ns" },
+  metadata: { name, namespace: "ns", uid: name },
   spec: { containers: [], volumes },
 });
 
-test("a shared PVC is reported once, and measured once a minute (kubernetes#133890)", async () => {
+test("a shared PVC is reported once, and only while a pod has it (kubernetes#133890)", async () => {
   const measured: string[] = [];
   const usage = async ({ metadata }: coreV1.Pod) => {
     measured.push(metadata.name!);
@@ -21,7 +22,11 @@ test("a shared PVC is reported once, and measured once a minute (kubernetes#1338
       ["scratch", found],
     ]);
   };
-  const metrics = new ClaimMetrics({ volumes: { usage }, log: logger("kubelet") });
+  const metrics = new ClaimMetrics({
+    volumes: { usage },
+    clock: realClock,
+    log: logger("kubelet"),
+  });
   const data = { name: "data", persistentVolumeClaim: { claimName: "c" } };
   const pods = [
     pod("a", [data]),
@@ -29,7 +34,7 @@ test("a shared PVC is reported once, and measured once a minute (kubernetes#1338
     pod("b", [data]),
     pod("none", [{ name: "scratch", emptyDir: {} }]),
   ];
-  const text = await metrics.text(pods, 0);
+  const text = await metrics.text(pods);
   expect(text.match(/^kubelet.*/gm)).toEqual([
     'kubelet_volume_stats_capacity_bytes{namespace="ns",persistentvolumeclaim="c"} 100',
     'kubelet_volume_stats_available_bytes{namespace="ns",persistentvolumeclaim="c"} 70',
@@ -38,16 +43,23 @@ test("a shared PVC is reported once, and measured once a minute (kubernetes#1338
     'kubelet_volume_stats_inodes_free{namespace="ns",persistentvolumeclaim="c"} 7',
     'kubelet_volume_stats_inodes_used{namespace="ns",persistentvolumeclaim="c"} 3',
   ]);
-  expect(await metrics.text([], 59_000)).toBe(text);
   expect(measured).toEqual(["a", "going", "b"]);
-  expect(await metrics.text([], 60_000)).not.toContain("ns");
+  expect(await metrics.text([])).not.toContain("ns");
 });
 
-test("scrapes share a measurement that takes longer than a minute", () => {
+test("a scrape has the last values of a volume that hangs, and starts no second measurement", async () => {
+  let calls = 0;
+  const usage = { capacity: size(100), free: size(70), used: size(30), claim: "c" };
   const metrics = new ClaimMetrics({
-    volumes: { usage: () => new Promise(() => {}) },
+    volumes: {
+      usage: async () => (++calls === 1 ? new Map([["data", usage]]) : new Promise(() => {})),
+    },
+    clock: realClock,
     log: logger("kubelet"),
   });
   const pods = [pod("a", [{ name: "data", persistentVolumeClaim: { claimName: "c" } }])];
-  expect(metrics.text(pods, 0)).toBe(metrics.text(pods, 600_000));
+  const first = await metrics.text(pods);
+  expect(first).toContain('persistentvolumeclaim="c"} 100');
+  expect(await Promise.all([metrics.text(pods), metrics.text(pods)])).toEqual([first, first]);
+  expect(calls).toBe(2);
 });

@@ -2,11 +2,13 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { metricFamily } from "../../platform/metrics.ts";
+import type { Clock } from "../../platform/time/clock.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 
-/** Milliseconds to cache the result, because measuring may walk whole directories. */
-const PERIOD = 60_000;
+/** Milliseconds for which a scrape waits for a measurement, before it uses the previous one. */
+const MAX_WAIT = 1000;
 
 const metrics: readonly [name: string, help: string, value: (u: VolumeUsage) => number][] = [
   [
@@ -34,48 +36,39 @@ const hasClaims = ({ spec }: coreV1.Pod) =>
 
 interface Source {
   volumes: Pick<PodContext["volumes"], "usage">;
+  clock: Clock;
   log: Logger;
+}
+
+interface Measurement {
+  /** The last result. */
+  volumes: readonly (VolumeUsage & { claim?: string })[];
+  running?: Promise<void> | undefined;
 }
 
 export class ClaimMetrics {
   readonly #o: Source;
-  #text: Promise<string> | undefined;
-  #measuredAt = 0;
-  #isMeasuring = false;
+  /** By pod UID. */
+  #measurements = new Map<string | undefined, Measurement>();
 
   constructor(source: Source) {
     this.#o = source;
   }
 
-  /** In Prometheus' format. */
-  text(pods: readonly coreV1.Pod[], now = performance.now()): Promise<string> {
-    if (this.#text === undefined || (!this.#isMeasuring && now - this.#measuredAt >= PERIOD)) {
-      this.#measuredAt = now;
-      this.#isMeasuring = true;
-      this.#text = this.#measure(pods).finally(() => {
-        this.#isMeasuring = false;
-      });
-      this.#text.catch(() => {
-        this.#text = undefined;
-      });
-    }
-    return this.#text;
-  }
-
-  async #measure(pods: readonly coreV1.Pod[]): Promise<string> {
+  /** In Prometheus' format. The volume manager decides how often a volume is really measured. */
+  async text(pods: readonly coreV1.Pod[]): Promise<string> {
+    const measured = pods.filter(hasClaims).map((pod) => [pod, this.#measure(pod)] as const);
+    this.#measurements = new Map(measured.map(([pod, it]) => [pod.metadata.uid, it]));
+    const running = Promise.all(measured.map(([, it]) => it.running));
+    await waitAtMost(running, MAX_WAIT, this.#o.clock);
     // Pods that share a claim see the same volume.
     const claims = new Map<string, [labels: Record<string, string>, usage: VolumeUsage]>();
-    await Promise.all(
-      pods.filter(hasClaims).map(async (pod) => {
-        const namespace = pod.metadata.namespace ?? "";
-        for (const { claim, ...usage } of await this.#volumesOf(pod))
-          if (claim)
-            claims.set(`${namespace}/${claim}`, [
-              { namespace, persistentvolumeclaim: claim },
-              usage,
-            ]);
-      }),
-    );
+    for (const [pod, { volumes }] of measured) {
+      const namespace = pod.metadata.namespace ?? "";
+      for (const { claim, ...usage } of volumes)
+        if (claim)
+          claims.set(`${namespace}/${claim}`, [{ namespace, persistentvolumeclaim: claim }, usage]);
+    }
     const all = [...claims.values()];
     return metrics
       .map(([name, help, value]) =>
@@ -87,6 +80,16 @@ export class ClaimMetrics {
         ),
       )
       .join("");
+  }
+
+  /** Starts a measurement, unless one is running. */
+  #measure(pod: coreV1.Pod): Measurement {
+    const measurement = this.#measurements.get(pod.metadata.uid) ?? { volumes: [] };
+    measurement.running ??= this.#volumesOf(pod).then((volumes) => {
+      measurement.volumes = volumes;
+      measurement.running = undefined;
+    });
+    return measurement;
   }
 
   /**
