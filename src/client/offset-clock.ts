@@ -42,6 +42,7 @@ export class OffsetClock implements Clock {
   readonly #pendingTimers = new Set<PendingTimer>();
   readonly #pendingIo: () => Promise<unknown> | undefined;
   #busyTurns = 0;
+  #isAdvancing = false;
   /** How often advances have run each loop's timers. */
   readonly #rounds = new WeakMap<Loop, number>();
   readonly #slowedLoops = new Set<string>();
@@ -109,6 +110,8 @@ export class OffsetClock implements Clock {
 
   #arm(pending: PendingTimer, ms: number): void {
     pending.timer?.cancel();
+    // Real time goes on during an advance, and would run the loop at its full rate.
+    if (pending.loop && this.#isAdvancing) return;
     pending.timer = realClock.after(ms, () => this.#fire(pending), pending.loop && UNREF);
   }
 
@@ -117,23 +120,38 @@ export class OffsetClock implements Clock {
     if (this.#pendingTimers.delete(pending)) pending.run();
   }
 
-  /** Advances the clock by `ms`, firing each due timer in order at its own time. */
-  async advance(ms: number): Promise<void> {
+  /**
+   * Advances the clock by `ms`, firing each due timer in order at its own time.
+   * @param signal ends the advance at the time that it has reached
+   */
+  async advance(ms: number, signal?: AbortSignal): Promise<void> {
     if (typeof ms !== "number" || ms === Number.POSITIVE_INFINITY)
       throw new TypeError(`advance takes milliseconds: got ${String(ms)}`);
     if (!(ms >= 0)) throw new RangeError(`time only goes forward: got ${ms} ms`);
     // Serialize the calls, so that concurrent steps add up.
-    const advanced = this.#advancing.then(() => this.#advance(ms));
+    const advanced = this.#advancing.then(() => this.#advance(ms, signal));
     this.#advancing = advanced.catch(() => undefined);
     return advanced;
   }
 
-  async #advance(ms: number): Promise<void> {
+  async #advance(ms: number, signal: AbortSignal | undefined): Promise<void> {
     this.#busyTurns = 0;
     this.#slowedLoops.clear();
+    this.#isAdvancing = true;
+    try {
+      await this.#runTimers(ms, signal);
+    } finally {
+      this.#isAdvancing = false;
+      // Reschedule the remaining timers for the new offset.
+      for (const pending of this.#pendingTimers) this.#arm(pending, pending.due - this.elapsed());
+    }
+  }
+
+  async #runTimers(ms: number, signal: AbortSignal | undefined): Promise<void> {
     await this.#settle();
     const end = this.elapsed() + ms;
     for (;;) {
+      if (signal?.aborted) return;
       const next = this.#next((pending) => this.#dueInAdvance(pending));
       if (!next || this.#dueInAdvance(next) > end) break;
       this.#offset += Math.max(0, this.#dueInAdvance(next) - this.elapsed());
@@ -142,11 +160,8 @@ export class OffsetClock implements Clock {
       await this.#settle();
     }
     this.#offset += Math.max(0, end - this.elapsed());
-    // Reschedule the remaining timers for the new offset.
-    for (const pending of this.#pendingTimers) {
-      if (pending.loop && pending.due < end) this.#slowedLoops.add(pending.loop.name);
-      this.#arm(pending, pending.due - this.elapsed());
-    }
+    for (const { loop, due } of this.#pendingTimers)
+      if (loop && due < end) this.#slowedLoops.add(loop.name);
   }
 
   #dueInAdvance({ due, loop }: PendingTimer): number {

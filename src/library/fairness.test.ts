@@ -211,10 +211,13 @@ test("Stages that undo each other are slowed down, and logged once", async () =>
   expect(takeWakeLoops()).toHaveLength(1);
 });
 
-test("the clock advances past a Deployment whose pods are rejected, and names it", async () => {
-  await apply("Deployment", troubles["is rejected"]!);
-  await cluster.clock.advance(600_000);
-  // At upstream's rate there would be 12,000.
-  expect(createdPods).toBeWithin(34, 200);
-  expect(log).toMatch(/never settles.*replicaset default\/\S+ keeps replacing its pods/);
-});
+test.each(["is rejected", "fails"])(
+  "the clock advances past a Deployment whose pod %s, and names it",
+  async (trouble) => {
+    await apply("Deployment", troubles[trouble]!);
+    await cluster.clock.advance(600_000);
+    // At upstream's rate there would be 12,000, or 600 that each last a second.
+    expect(createdPods).toBeWithin(34, 200);
+    expect(log).toMatch(/never settles.*replicaset default\/\S+ keeps replacing its pods/);
+  },
+);

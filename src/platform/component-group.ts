@@ -24,9 +24,15 @@ export class ComponentGroup<M extends Member = Component> {
   /** The stages, in start order. The members of one stage start and stop concurrently. */
   readonly #stages: (readonly M[])[] = [];
   #stopped: Promise<void> | undefined;
+  readonly #stopping = new AbortController();
 
   constructor(reporter: StartReporter = silent) {
     this.#reporter = reporter;
+  }
+
+  /** Aborts before the first member stops. */
+  get stopping(): AbortSignal {
+    return this.#stopping.signal;
   }
 
   /** The members, in start order. */
@@ -80,6 +86,7 @@ export class ComponentGroup<M extends Member = Component> {
    * and continues. Idempotent.
    */
   stop(): Promise<void> {
+    this.#stopping.abort();
     this.#stopped ??= this.#stopStages();
     return this.#stopped;
   }

@@ -12,8 +12,14 @@ export interface TestControls {
    * advanced.
    */
   readonly clock?:
-    | { now(): number; advance(ms: number): Promise<void>; readonly slowedLoops?: string[] }
+    | {
+        now(): number;
+        advance(ms: number, signal?: AbortSignal): Promise<void>;
+        readonly slowedLoops?: string[];
+      }
     | undefined;
+  /** Aborts when the components begin to stop, which cancels the timers that an advance runs. */
+  readonly stopping?: AbortSignal;
   /** Set in a cluster that empties deleted namespaces as early as it can. */
   readonly kubectlDeletions?: KubectlDeletions;
 }

@@ -47,7 +47,7 @@ export function testControlServices(
       now: async (_, context) => time((await authorize(context, "GET", "clock")).clock),
 
       async advance({ milliseconds }, context) {
-        const { clock } = await authorize(context, "POST", "clock");
+        const { clock, stopping } = await authorize(context, "POST", "clock");
         if (!clock)
           throw new RpcError(
             Code.FailedPrecondition,
@@ -55,7 +55,10 @@ export function testControlServices(
           );
         if (milliseconds < 0n || milliseconds > MAX_ADVANCE)
           throw invalidArgument(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);
-        await clock.advance(Number(milliseconds));
+        const signal = stopping ? AbortSignal.any([context.signal, stopping]) : context.signal;
+        await clock.advance(Number(milliseconds), signal);
+        if (signal.aborted)
+          throw new RpcError(Code.Aborted, "the cluster stopped before the clock got there");
         const loops = clock.slowedLoops?.map((loop) => `${loop}, and was slowed down`);
         return { ...time(clock), warnings: warningsOf(loops) };
       },

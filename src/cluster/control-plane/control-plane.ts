@@ -190,7 +190,7 @@ export const clusterApiServerOptions = (
   console: isAddonEnabled(spec, "console")
     ? (request) => serveConsole(request, () => consoleClusterInfo(spec))
     : undefined,
-  testing: options.testControls,
+  testing: options.testControls && { ...options.testControls, stopping: options.group.stopping },
   isOffline: options.isOffline,
   now: clock && (() => clock.now()),
   slicer: clock && timeSlicerOf(clock),
