@@ -30,14 +30,19 @@ const toStoredObject = ({
   isLeased: BigInt(lease) !== 0n,
 });
 
-/** How many of these keys fill a page. etcd limits a range only by their number. */
-export function pageLength(kvs: readonly KeyValue[]): number {
+/**
+ * Returns as many of these as fill a page, as plain objects: etcd limits a range only by the number
+ * of keys. Each value is read once, because the built-in store may copy it for every read.
+ */
+export function firstPage(kvs: readonly KeyValue[]): KeyValue[] {
+  const page: KeyValue[] = [];
   let bytes = 0;
-  for (const [index, { value }] of kvs.entries()) {
+  for (const { key, value, createRevision, modRevision, version, lease } of kvs) {
+    page.push({ key, value, createRevision, modRevision, version, lease });
     bytes += value.length;
-    if (bytes >= PAGE_BYTES) return index + 1;
+    if (bytes >= PAGE_BYTES) break;
   }
-  return kvs.length;
+  return page;
 }
 
 /**
@@ -58,13 +63,11 @@ export async function* readPages(
     } = await store.range(key, { end, limit, revision, skipCount: true });
     revision ||= currentRevision;
     const rest = [...kvs];
-    do
-      yield {
-        type: "objects",
-        revision,
-        objects: rest.splice(0, pageLength(rest)).map(toStoredObject),
-      };
-    while (rest.length > 0);
+    do {
+      const page = firstPage(rest);
+      rest.splice(0, page.length);
+      yield { type: "objects", revision, objects: page.map(toStoredObject) };
+    } while (rest.length > 0);
     const last = kvs.at(-1);
     if (!more || !last) return;
     key = Buffer.concat([last.key, Buffer.of(0)]);

@@ -17,13 +17,15 @@ const TIMEOUT = 60_000;
 const socketIn = (runDir: string): string => join(runDir, "store.sock");
 
 async function codec(): Promise<{
-  encode(value: unknown): Uint8Array;
+  encode(value: unknown): Uint8Array<ArrayBuffer>;
   decode(bytes: Uint8Array): unknown;
 }> {
-  return new (await import("../../platform/cbor.ts")).Encoder({
-    useRecords: false,
-    tagUint8Array: false,
-  });
+  const { Encoder, encodeToCopy } = await import("../../platform/cbor.ts");
+  const encoder = new Encoder({ useRecords: false, tagUint8Array: false });
+  return {
+    encode: (value) => encodeToCopy(encoder, value),
+    decode: (bytes) => encoder.decode(bytes),
+  };
 }
 
 async function handleRange(store: StoreReader, request: Request): Promise<Response> {
@@ -31,19 +33,10 @@ async function handleRange(store: StoreReader, request: Request): Promise<Respon
   try {
     const [key, options] = cbor.decode(await request.bytes()) as Parameters<StoreReader["range"]>;
     const { kvs, ...page } = await store.range(key, options);
-    const { pageLength } = await import("./store-pages.ts");
-    const plain = kvs
-      .slice(0, pageLength(kvs))
-      .map(({ key, value, createRevision, modRevision, version, lease }) => ({
-        key,
-        value,
-        createRevision,
-        modRevision,
-        version,
-        lease,
-      }));
+    const { firstPage } = await import("./store-pages.ts");
+    const plain = firstPage(kvs);
     const more = page.more || plain.length < kvs.length;
-    return new Response(cbor.encode({ ...page, more, kvs: plain }) as Uint8Array<ArrayBuffer>);
+    return new Response(cbor.encode({ ...page, more, kvs: plain }));
   } catch (error) {
     return Response.json(
       {
@@ -71,7 +64,7 @@ function readerAt(unix: string): StoreReader {
   return {
     async range(key, options) {
       const cbor = await codec();
-      const body = cbor.encode([key, options]) as Uint8Array<ArrayBuffer>;
+      const body = cbor.encode([key, options]);
       const response = await directFetch("http://kubun/range", {
         unix,
         method: "POST",
