@@ -5,7 +5,7 @@ import { shellQuote } from "../../platform/shell-word.ts";
 import { contextName } from "../credentials/kubeconfig/kubeconfig.ts";
 import type { CurrentContext } from "../credentials/kubeconfig/user-config.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { startRemedy } from "../model/remedy.ts";
+import { startRemedy, type TargetCluster } from "../model/remedy.ts";
 import type { KnownCluster } from "./catalog.ts";
 
 /** Returns the command-line flag that selects this cluster regardless of the working directory. */
@@ -118,8 +118,9 @@ export function noClusterMessage(
   missing: string,
   known: readonly KnownCluster[],
   deletes: boolean,
+  subject?: TargetCluster,
 ): string {
-  if (known.length === 0) return `${missing}: ${startRemedy()} creates one`;
+  if (known.length === 0) return `${missing}: ${startRemedy(subject)} creates one`;
   if (deletes || known.length > 3) return `${missing}: 'kubun list' shows those that exist`;
   return `${missing}: select another with ${known.map(flagFor).join(" or ")}`;
 }

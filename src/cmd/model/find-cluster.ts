@@ -313,7 +313,11 @@ export function missingClusterMessage(
   const absent = name ? `no cluster named ${name}` : `no cluster in ${dir.path}`;
   if (!orphan && isLocalDirectory() && dir.path !== realPath(LOCAL_DIR))
     return `${absent}: this directory has a local cluster, which --data-dir ${LOCAL_DIR} selects`;
-  if (!orphan) return noClusterMessage(absent, knownClusters(), deletes);
+  // The cluster may have been deleted, with the record of its name, while this command waited.
+  const { path } = dir;
+  const isNamed = isSamePath(path, namedClusterDir(basename(path)));
+  const subject = { path, name: name ?? (isNamed ? basename(path) : undefined) };
+  if (!orphan) return noClusterMessage(absent, knownClusters(), deletes, subject);
   const down = remedy("down");
   return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
 }
