@@ -3,9 +3,11 @@
 import { checkKubeconfig } from "../../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { warningsIn } from "../../../cluster/doctor/finding.ts";
 import { parseClusterName } from "../../../cluster/model/cluster-name.ts";
+import { heldLocks } from "../../../cluster/model/held-locks.ts";
 import { checkLinux } from "../../../cluster/model/needs-linux.ts";
 import { specSettings } from "../../../cluster/model/spec.ts";
 import { flagOf } from "../../../cluster/spec/changes.ts";
+import { findKindCluster } from "../../../kind/clusters/clusters.ts";
 import { planCreation, reserveName, startCluster } from "../../../kind/clusters/lifecycle.ts";
 import { withFieldPath } from "../../../kind/config/field-error.ts";
 import type { Translation } from "../../../kind/config/translate.ts";
@@ -13,6 +15,7 @@ import type { KindConfig } from "../../../kind/config/types.ts";
 import { standardInput } from "../../../platform/runtime/stdin.ts";
 import { shellQuote } from "../../../platform/shell-word.ts";
 import { decodeText, readTextFile } from "../../../platform/text-file.ts";
+import { lockCluster } from "../../model/cluster-lock.ts";
 import { bool, duration, type FlagValues, optionalText } from "../../model/flags.ts";
 import { deleteIfExists } from "./delete.ts";
 import {
@@ -66,6 +69,13 @@ export function withKindFieldNames(message: string, places: Translation["fieldPa
   return message.replace(/--[\w-]+|\b[a-z]\w+\.\w+/g, (name) => byName.get(name) ?? name);
 }
 
+async function waitForDeletion(name: string): Promise<void> {
+  const found = findKindCluster(name);
+  if (found?.cluster.operation?.kind !== "delete") return;
+  await lockCluster(found.dir, { mode: "shared" });
+  heldLocks.get(found.dir.path)?.release();
+}
+
 async function create(values: FlagValues<typeof flags & typeof globalFlags>): Promise<void> {
   checkLinux("a node");
   const config = values.config
@@ -74,6 +84,7 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
   const name = withFieldPath("name", () => parseClusterName(clusterName(values.name, config.name)));
   const kubeconfig = kubeconfigFile(values.kubeconfig);
   if (kubeconfig) await checkKubeconfig(kubeconfig);
+  await waitForDeletion(name);
   using _ = await reserveName(name);
   const plan = await planCreation(config, name, values.image);
 
