@@ -66,7 +66,7 @@ export class Summary {
       : [];
   }
 
-  backupNotes(isRunning: boolean): string[] {
+  backupNotes(mayRunPods: boolean): string[] {
     const omittedNote = `The data of ${plural(this.#local.size, "volume")} is not in the backup; --volumes includes it.`;
     const consistencyNote =
       "Volumes were copied file by file while pods ran; for a consistent copy of a database, stop its pods first.";
@@ -75,7 +75,7 @@ export class Summary {
         ? []
         : !this.#hasVolumes
           ? [omittedNote]
-          : isRunning
+          : mayRunPods
             ? [consistencyNote]
             : []),
       ...this.#externalVolumes(),

@@ -332,6 +332,13 @@ export class DataDir implements SpecDir {
     return this.#names().filter((name) => !isUnfinishedRecord(name) && !this.#isDisposable(name));
   }
 
+  /** For a directory without a record, in which a first start was ended. */
+  async removeLeftovers(): Promise<void> {
+    for (const name of tryReadDir(this.path))
+      if (isUnfinishedRecord(name) || name.startsWith(PROBE_PREFIX))
+        await removeTree(this.file(name));
+  }
+
   #isDisposable(name: string): boolean {
     return (
       name.startsWith(PROBE_PREFIX) ||
@@ -456,6 +463,10 @@ export function isRunning(cluster: ClusterFile | undefined): cluster is ClusterF
     processStartTime(cluster.pid) === cluster.startTime
   );
 }
+
+/** Containers outlast the main process, until a stop or a reboot. */
+export const mayRunPods = (cluster: ClusterFile): boolean =>
+  cluster.pid !== undefined && (existsSync(cluster.runDir) || isRunning(cluster));
 
 /** Another process won the race to start the cluster. */
 export class ConcurrentStartError extends UsageError {}

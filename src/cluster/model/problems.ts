@@ -158,6 +158,16 @@ export const problemKinds = {
     message: (pid) => `process ${pid} of the cluster has exited, and is being restarted`,
     remedy: () => `wait a moment; ${remedy("logs")} shows why it exited`,
   },
+  ContainersLeft: {
+    severity: "warning",
+    message: (pid) => `process ${pid} of the cluster has exited without stopping its containers`,
+    remedy: () => `${startRemedy()} adopts those that still run, and ${remedy("down")} stops them`,
+  },
+  StopUnfinished: {
+    severity: "warning",
+    message: () => "a stop of the cluster was interrupted",
+    remedy: () => `run ${remedy("down")} to finish it, or ${startRemedy()} to start again`,
+  },
   NamespacesLost: {
     severity: "error",
     message: (pid) => `process ${pid}, which held the cluster's Linux namespaces, has exited`,

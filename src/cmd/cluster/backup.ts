@@ -9,7 +9,7 @@ import { readRestorableState } from "../../backup/read-state.ts";
 import { Summary } from "../../backup/summary.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import { s3Config } from "../../cluster/model/backup-settings.ts";
-import { isRunning } from "../../cluster/model/data-dir.ts";
+import { mayRunPods } from "../../cluster/model/data-dir.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
 import { printAll } from "../../platform/output.ts";
@@ -84,7 +84,7 @@ export default command({
       if (values.keep > 0)
         await pruneBackups(location, cluster, { name, hasVolumes: values.volumes }, values.keep);
     }
-    for (const line of summary.backupNotes(isRunning(cluster))) note(line);
+    for (const line of summary.backupNotes(mayRunPods(cluster))) note(line);
     return 0;
   },
 });

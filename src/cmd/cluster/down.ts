@@ -50,6 +50,7 @@ async function purgeWithoutRecord({ dir, name }: LocatedCluster): Promise<string
   if (heldLocks.get(dir.path)?.isHeld === false) return undefined;
   const { purgeUnfinished } = await import("../../backup/write-state.ts");
   if (await purgeUnfinished(dir)) return `deleted the interrupted restore or clone in ${dir.path}`;
+  await dir.removeLeftovers();
   if (!name || !isSamePath(dir.path, namedClusterDir(name))) return undefined;
   removeDirIfEmpty(dir.path);
   removeEmptyStateDirs();

@@ -11,12 +11,15 @@ import {
 } from "../../cluster/health/examine.ts";
 import { publishedRow } from "../../cluster/health/report.ts";
 import { halfDeletedMessage } from "../../cluster/model/change.ts";
-import { isRunning } from "../../cluster/model/data-dir.ts";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { type DataDir, isRunning, mayRunPods } from "../../cluster/model/data-dir.ts";
+import { nodeHomes } from "../../cluster/model/node-layout.ts";
 import { type Problem, preventsStart, problem } from "../../cluster/model/problems.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import type { ClusterStatus } from "../../cluster/processes/status-socket.ts";
 import { isRestarting, restartProblems } from "../../cluster/processes/supervisor.ts";
+import { isProcessAlive } from "../../platform/process.ts";
 import {
   clusterFlags,
   locateCluster,
@@ -29,6 +32,20 @@ import { renderApiStatus, renderProblems, renderStatus } from "./status/render.t
 import type { ApiStatus } from "./status/through-api.ts";
 
 const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
+
+const stopProblems = ({ operation }: ClusterFile): Problem[] =>
+  operation?.kind === "stop" && !isProcessAlive(operation.process)
+    ? [problem("StopUnfinished", "")]
+    : [];
+
+/** For a cluster without a main process. */
+async function containerProblems(dir: DataDir, cluster: ClusterFile): Promise<Problem[]> {
+  if (!mayRunPods(cluster)) return [];
+  const { hasPods } = await import("../../cluster/node/stop-pods.ts");
+  return nodeHomes(dir, cluster).some(hasPods)
+    ? [problem("ContainersLeft", String(cluster.pid))]
+    : [];
+}
 
 export default command({
   name: "status",
@@ -96,7 +113,11 @@ export default command({
         ...checkDataDirFiles(dir, cluster),
       ]);
     if (!isRunning(cluster)) {
-      const problems = checkDataDirFiles(dir, cluster);
+      const problems = [
+        ...stopProblems(cluster),
+        ...(await containerProblems(dir, cluster)),
+        ...checkDataDirFiles(dir, cluster),
+      ];
       const advice = problems.some(preventsStart) ? "" : `; ${startRemedy()} starts it`;
       const alternative = await runningAlternative(values, dir);
       if (alternative) process.stderr.write(`kubun: warning: ${alternative}\n`);
@@ -111,8 +132,9 @@ export default command({
     if (!status)
       return unavailable(`${clusterTitle(dir)} is not ready`, [
         notResponding(cluster),
+        ...stopProblems(cluster),
         ...checkDataDirFiles(dir, cluster),
       ]);
-    return print(status);
+    return print({ ...status, problems: [...stopProblems(cluster), ...status.problems] });
   },
 });

@@ -88,6 +88,8 @@ const cases: Record<ProblemCode, Case> = {
   UplinkStopped: MACHINE_FAULTS,
   PodStartFailing: {},
   Restarting: {},
+  ContainersLeft: { testedIn: "turns.test.ts" },
+  StopUnfinished: { testedIn: "turns.test.ts" },
   NamespacesLost: { testedIn: "isolated-lifecycle.test.ts" },
   CrashLoop: {},
   QuorumLost: CONTROL_PLANES,

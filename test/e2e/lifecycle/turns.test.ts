@@ -70,3 +70,62 @@ test.skipIf(needs)(
   },
   TIMEOUT,
 );
+
+/** Starts a command in the background, and returns once it waits. Its output is in NAME.log. */
+const waiting = (name: string, line: string): string => `: >${name}.log
+  kubun ${line} >${name}.log 2>&1 & ${name}=$!
+  until grep -q 'waiting for' ${name}.log; do kill -0 $${name}; sleep 0.05; done`;
+
+test.skipIf(needs)(
+  "commands that wait for a deletion advise the cluster's name, and kind creates it again",
+  async () => {
+    await using network = await TestNetwork.create();
+    const host = await network.host("one");
+    const pausedPurge = signalAt("STOP", "kubun down --name dev --purge", "vfork");
+    await host.sh("kubun kind create cluster --name dev");
+    await host.sh(`${pausedPurge}
+      ${waiting("create", "kind create cluster --name dev")}
+      kill -CONT $(cat signaled.pid); wait $create || { cat create.log; false; }`);
+    const output = await host.sh(`${pausedPurge}
+      ${waiting("named", "backup dev.backup --name dev")}
+      ${waiting("inferred", "backup dev.backup")}
+      kill -CONT $(cat signaled.pid); wait; cat named.log inferred.log`);
+    expect(output.match(/ up --detach --name dev' creates one/g), output).toHaveLength(2);
+  },
+  TIMEOUT,
+);
+
+test.skipIf(needs)(
+  "a purge removes what a first start has left before its record",
+  async () => {
+    await using network = await TestNetwork.create();
+    const host = await network.host("one");
+    await host.sh(`mkdir -p ${DEV}/.kubun-probe-1/work; touch ${DEV}/cluster.json.1.0.tmp
+      kubun down --name dev --purge; test ! -e ${DEV}`);
+  },
+  TIMEOUT,
+);
+
+test.skipIf(needs)(
+  "status names an interrupted stop, and with backup the containers that outlast the main process",
+  async () => {
+    await using network = await TestNetwork.create();
+    const host = await network.host("one");
+    const status = (): Promise<string> => host.sh("kubun status --name dev 2>&1 || true");
+    const backup = "kubun backup dev.backup --name dev --volumes 2>&1; rm dev.backup";
+    await host.sh(`kubun up --name dev --detach; ${BUILD}
+      kubun kubectl --name dev run box --image box:1 --command -- /busybox sleep 999
+      kubun kubectl --name dev wait pod/box --for condition=Ready --timeout 120s
+      mkdir -p ${DEV}/node/volumes/data
+      kill $(grep -o '"pid": [0-9]*' ${DEV}/cluster.json | cut -d ' ' -f 2)`);
+    await eventually(async () => expect(await status()).toContain("ContainersLeft"));
+    expect(await host.sh(backup)).toContain("while pods ran");
+    await host.sh("kubun up --name dev --detach");
+    await host.sh(signalAt("KILL", "kubun down --name dev", "connect"));
+    expect(await status()).toMatch(/StopUnfinished.*\n.* down --name dev' to finish it/);
+    await host.sh("kubun down --name dev --grace-period 0");
+    expect(await status()).not.toMatch(/StopUnfinished|ContainersLeft/);
+    expect(await host.sh(backup)).not.toContain("while pods ran");
+  },
+  TIMEOUT,
+);
