@@ -24,6 +24,42 @@ test("an update may keep an invalid value, but not add one", () => {
   ]);
 });
 
+const [ipv4, ipv6] = [["10.0.0.0/8"], ["fd00::/8"]];
+const dualStack = [...ipv4, ...ipv6];
+const MIXED = "rule contains both IPv4 and IPv6 CIDRs";
+const OTHER_VERSION = "rule IP version doesn't match CIDR version";
+const CATCH_ALL = "catch-all CIDR in negation creates logical contradiction (matches no traffic)";
+
+test.each<[object, string, string]>([
+  [{ source: { nets: ipv4, notNets: ipv6 } }, "source.notNets", MIXED],
+  [{ source: { nets: ipv4 }, destination: { nets: ipv6 } }, "destination.nets", MIXED],
+  [{ source: { notNets: ipv6 }, destination: { notNets: ipv4 } }, "destination.notNets", MIXED],
+  [{ source: { notNets: ["10.0.0.1"] }, destination: { nets: dualStack } }, "source.notNets", MIXED],
+  [{ source: { notNets: ["0.0.0.0/0"] } }, "source.notNets", CATCH_ALL],
+  [{ destination: { notNets: ["0::/0"] } }, "destination.notNets", CATCH_ALL],
+  [{ ipVersion: 6, source: { notNets: ipv4 } }, "source.notNets", OTHER_VERSION],
+  [{ ipVersion: 4, destination: { nets: ipv6 } }, "destination.nets", OTHER_VERSION],
+])("the CIDRs of %j are rejected in %s, unless they are stored", (match, field, detail) => {
+  for (const kind of ["NetworkPolicy", "StagedGlobalNetworkPolicy", "Profile"])
+    for (const action of ["Deny", "Allow"]) {
+      const spec = { ingress: [{ action, ...match }] };
+      expect(calicoValueErrors(kind, object(spec))).toMatchObject([
+        { field: `spec.ingress[0].${field}`, message: expect.stringContaining(detail) },
+      ]);
+      expect(fields(kind, { ...spec, order: 1 }, spec)).toEqual([]);
+    }
+});
+
+test.each<object>([
+  { source: { nets: ["0.0.0.0/0"], notNets: ipv4 } },
+  { source: { notNets: ipv6 } },
+  { source: { nets: dualStack, notNets: ["10.0.0.1", "fd00::1"] } },
+  { source: { nets: dualStack }, destination: { nets: ipv6, notNets: ["fd00::1"] } },
+  { ipVersion: 4, source: { nets: dualStack, notNets: ["10.0.0.1"] } },
+])("the CIDRs of %j are accepted", (match) => {
+  expect(fields("NetworkPolicy", { ingress: [{ action: "Deny", ...match }] })).toEqual([]);
+});
+
 test("a rule without a protocol may have named ports, but no numbers", () => {
   const ingress = [["web"], ["web", "80:81"]].map((ports) => ({
     action: "Allow",
@@ -32,19 +68,12 @@ test("a rule without a protocol may have named ports, but no numbers", () => {
   expect(fields("NetworkPolicy", { ingress })).toEqual(["spec.ingress[1].destination.ports"]);
 });
 
-const [v4, v6] = [["10.0.0.0/8"], ["fd00::/8"]];
-
 test.each<[object, string | undefined]>([
   [{ source: { notNets: ["0.0.0.0/0"] } }, "source"],
-  [{ source: { nets: v4, notNets: v6 } }, "source"],
-  [{ ipVersion: 4, source: { notNets: v6 } }, "source"],
-  [{ source: { nets: v4 }, destination: { nets: v6 } }, "destination"],
   [{ protocol: 0 }, "protocol"],
   [{ protocol: "TCP", destination: { ports: [0] } }, "destination.ports"],
   [{ destination: { services: { name: "db" } } }, "destination.services"],
   [{ destination: { services: { name: "db", namespace: "shop" } } }, undefined],
-  [{ source: { nets: [...v4, ...v6] }, destination: { notNets: v6 } }, undefined],
-  [{ source: { notNets: ["0.0.0.0/0", ...v6] } }, undefined],
   [{ protocol: "TCP", destination: { ports: ["0:1023"] } }, undefined],
 ])("a rule with %j that denies has an error in %p", (match, field) => {
   const spec = (action: string): object => ({ egress: [{ action, ...match }] });

@@ -5,7 +5,7 @@ import type { FieldError } from "../status.ts";
 import { all } from "./calico-selector.ts";
 import { parseSelector } from "./calico-selector-text.ts";
 import { network, portMatch, protocolOf } from "./calico-values.ts";
-import { parseAddress } from "./ip.ts";
+import { type Network, parseAddress } from "./ip.ts";
 
 /** Throws if the text is invalid. */
 type Parser = (text: string) => unknown;
@@ -86,56 +86,61 @@ export function* missingProtocolErrors(object: KubeObject): Iterable<FieldError>
 
 const textsOf = (list: unknown): string[] => (Array.isArray(list) ? list.map(String) : []);
 
-/** `notNets`, too, limits a rule to the IP versions that it names. */
-function canMatch(entity: Entity | undefined, version: number): boolean {
-  const [nets, notNets] = [textsOf(entity?.nets), textsOf(entity?.notNets)];
-  const hasVersion = (net: string): boolean => net.includes(":") === (version === 6);
-  return (
-    [nets, notNets].every((list) => list.length === 0 || list.some(hasVersion)) &&
-    !notNets.some((net) => hasVersion(net) && net.endsWith("/0"))
-  );
-}
-
 /**
  * Finds what makes a rule miss the traffic that it is meant for. Upstream rejects these in any rule,
  * but one that allows too little does no harm.
  */
 function* ineffectiveRuleErrors(kind: string, rule: Rule, path: string): Iterable<FieldError> {
   if (kind.startsWith("Staged") || (rule.action !== "Deny" && rule.action !== "Pass")) return;
-  const { ipVersion, protocol, source, destination } = rule;
+  const { protocol, source, destination } = rule;
   if (protocol === 0)
     yield invalidValue(`${path}.protocol`, 0, "protocol number invalid: omit it to match any");
-  let versions = ipVersion ? [Number(ipVersion)] : [4, 6];
   for (const [side, entity] of Object.entries({ source, destination })) {
-    const { nets, notNets, ports, services } = entity ?? {};
+    const { ports, services } = entity ?? {};
     if (textsOf(ports).join() === "0")
       yield invalidValue(`${path}.${side}.ports`, ports, "port number must be between 1 and 65535");
     if (kind === "GlobalNetworkPolicy" && services && !services.namespace)
       yield invalidValue(`${path}.${side}.services`, services, "must specify a namespace");
-    if (versions.length === 0) continue;
-    versions = versions.filter((version) => canMatch(entity, version));
-    if (versions.length === 0)
-      yield invalidValue(
-        `${path}.${side}`,
-        { nets, notNets },
-        "the rule matches no traffic: use CIDRs of one IP version, and no catch-all CIDR in notNets",
-      );
   }
 }
 
-/** Unlike upstream, a rule may list networks of both families, as long as one can match. */
-function* ipVersionErrors(rule: Rule, path: string): Iterable<FieldError> {
-  const isOtherFamily = (net: unknown): boolean =>
-    String(net).includes(":") !== (rule.ipVersion === 6);
-  for (const side of ["source", "destination"] as const) {
-    const nets = rule[side]?.nets;
-    if (Array.isArray(nets) && nets.length > 0 && nets.every(isOtherFamily))
-      yield invalidValue(
-        `${path}.${side}.nets`,
-        nets,
-        "rule IP version doesn't match CIDR version",
-      );
-  }
+/** Leaves out what is no CIDR, which has an error of its own. */
+function networksIn(list: unknown): Network[] {
+  return (Array.isArray(list) ? list : []).flatMap((text) => {
+    try {
+      return [network(String(text))];
+    } catch {
+      return [];
+    }
+  });
+}
+
+/**
+ * Each list of CIDRs, `notNets` too, limits a rule to the IP versions that it names. Unlike upstream,
+ * a list may name both, as long as one can match and `notNets` cancels none of `nets`.
+ */
+function* cidrErrors(rule: Rule, path: string): Iterable<FieldError> {
+  const allowed = rule.ipVersion ? [`IPv${rule.ipVersion}`] : ["IPv4", "IPv6"];
+  let families = allowed;
+  let hasNets = false;
+  for (const field of ["nets", "notNets"] as const)
+    for (const side of ["source", "destination"] as const) {
+      const list = rule[side]?.[field];
+      const networks = networksIn(list);
+      if (networks.length === 0) continue;
+      const error = (detail: string) => invalidValue(`${path}.${side}.${field}`, list, detail);
+      const isListed = (family: string): boolean => networks.some((net) => net.family === family);
+      const isNegated = field === "notNets";
+      if (isNegated && networks.some(({ prefix }) => prefix === 0))
+        yield error(
+          "catch-all CIDR in negation creates logical contradiction (matches no traffic)",
+        );
+      if (!allowed.some(isListed)) yield error("rule IP version doesn't match CIDR version");
+      else if (isNegated && hasNets ? !families.every(isListed) : !families.some(isListed))
+        yield error("rule contains both IPv4 and IPv6 CIDRs");
+      else families = families.filter(isListed);
+      hasNets ||= !isNegated;
+    }
 }
 
 function* errorsIn(value: unknown, path: string, parse?: Parser): Iterable<FieldError> {
@@ -145,7 +150,7 @@ function* errorsIn(value: unknown, path: string, parse?: Parser): Iterable<Field
     return;
   }
   if (typeof value === "object") {
-    if ((value as Rule).ipVersion) yield* ipVersionErrors(value, path);
+    yield* cidrErrors(value, path);
     for (const [name, inner] of Object.entries(value))
       if (!freeFormFields.includes(name))
         yield* errorsIn(inner, `${path}.${name}`, parsers.get(name));
