@@ -34,7 +34,11 @@ test.each<[object, string, string]>([
   [{ source: { nets: ipv4, notNets: ipv6 } }, "source.notNets", MIXED],
   [{ source: { nets: ipv4 }, destination: { nets: ipv6 } }, "destination.nets", MIXED],
   [{ source: { notNets: ipv6 }, destination: { notNets: ipv4 } }, "destination.notNets", MIXED],
-  [{ source: { notNets: ["10.0.0.1"] }, destination: { nets: dualStack } }, "source.notNets", MIXED],
+  [
+    { source: { notNets: ["10.0.0.1"] }, destination: { nets: dualStack } },
+    "source.notNets",
+    MIXED,
+  ],
   [{ source: { notNets: ["0.0.0.0/0"] } }, "source.notNets", CATCH_ALL],
   [{ destination: { notNets: ["0::/0"] } }, "destination.notNets", CATCH_ALL],
   [{ ipVersion: 6, source: { notNets: ipv4 } }, "source.notNets", OTHER_VERSION],

@@ -1,7 +1,13 @@
 // Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` assigns its addresses. Both run
 // in the caller's process.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Address, contains, formatAddress, parseAddress } from "../../api/rules/ip.ts";
+import {
+  type Address,
+  contains,
+  formatAddress,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { namespaces, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type {
@@ -11,6 +17,7 @@ import type {
   InProcessCniPlugins,
 } from "../../network/cni.ts";
 import { forgetFlowsOf } from "../../network/released-addresses.ts";
+import { logger } from "../../platform/log.ts";
 import { Ipam } from "../ipam/mod.ts";
 import { containerHandle } from "../ipam/model/names.ts";
 import { hostVethName } from "../model/veth-name.ts";
@@ -29,6 +36,11 @@ export interface CalicoCniOptions {
   endpointOf?: (call: CniCall) => ContainerEndpoint;
   /** Set for kubun's runtimes, which delete a pod's conntrack entries on any network. */
   runtimeForgetsFlows?: true;
+  /**
+   * Set if no other process connects this node's pods. The first ADD then releases the addresses of
+   * all pods that were stopped while there was no API server.
+   */
+  handlesAllCalls?: true;
   /** Set where the host may be the user's machine: see `PodLink`. */
   withoutLinkLocal?: true;
 }
@@ -52,6 +64,7 @@ function requestedAddresses({ args }: CniCall): Address[] {
 class Plugins {
   readonly #o: CalicoCniOptions;
   readonly #ipam: Ipam;
+  #earlierRunReleased: Promise<unknown> | undefined;
 
   constructor(options: CalicoCniOptions) {
     this.#o = options;
@@ -93,23 +106,47 @@ class Plugins {
   }
 
   /**
-   * Releases the addresses of the pod's sandboxes that ended without a DEL, as in a reboot, and
-   * returns whether there were any. The garbage collector spares them until the pod has others.
+   * Releases the addresses of sandboxes that ended without a DEL, and returns whether there were
+   * any. No ADD of a selected pod may be in progress: it has its addresses before its link.
    */
-  async #releaseEarlierSandboxes(call: CniCall): Promise<boolean> {
-    const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: pod } = call.args;
-    if (!namespace || !pod) return false;
+  async #releaseEndedSandboxes(
+    call: CniCall,
+    isSelected: (namespace: string, pod: string) => boolean,
+  ): Promise<boolean> {
     const networkPrefix = handleOf({ ...call, containerId: "" });
-    const handles = (await this.#ipam.handlesOfPod(this.#o.nodeName, namespace, pod)).filter(
-      (handle) => handle.startsWith(networkPrefix),
+    const ended = (await this.#ipam.allocationsOn(this.#o.nodeName)).filter(({ allocation }) => {
+      const { handle_id: handle, secondary: { namespace, pod } = {} } = allocation.attribute;
+      if (!namespace || !pod || !handle?.startsWith(networkPrefix)) return false;
+      // All sandboxes of a pod use one link name, so without that link none is connected.
+      return (
+        isSelected(namespace, pod) && !linkExists(hostVethName(this.#o.linkPrefix, namespace, pod))
+      );
+    });
+    await forgetFlowsOf(ended.map(({ allocation }) => formatAddress(allocation.address)));
+    for (const [block, group] of Map.groupBy(ended, (one) => one.block))
+      await this.#ipam.releaseAllocations(
+        parseNetwork(block),
+        group.map(({ allocation }) => allocation),
+      );
+    return ended.length > 0;
+  }
+
+  /** The garbage collector spares a pod's earlier addresses until the pod has others. */
+  #releaseEarlierSandboxes(call: CniCall): Promise<boolean> {
+    return this.#releaseEndedSandboxes(
+      call,
+      (namespace, pod) =>
+        namespace === call.args.K8S_POD_NAMESPACE && pod === call.args.K8S_POD_NAME,
     );
-    // All sandboxes of a pod use one link name, so without that link none is connected.
-    if (linkExists(this.#linkOf(call))) return false;
-    for (const handle of handles) {
-      await forgetFlowsOf((await this.#ipam.addressesOf(handle)).map(formatAddress));
-      await this.#ipam.releaseHandle(handle);
-    }
-    return handles.length > 0;
+  }
+
+  /** Every ADD waits for this. After a failure, the garbage collector releases the addresses. */
+  #releaseEarlierRun(call: CniCall): Promise<unknown> {
+    this.#earlierRunReleased ??= this.#releaseEndedSandboxes(call, () => true).catch(
+      (err: unknown) =>
+        logger("calico").warn("Failed to release the IP addresses of stopped pods", { err }),
+    );
+    return this.#earlierRunReleased;
   }
 
   /** Outside Kubernetes, containers of two hosts may have the same ID, and so the same handle. */
@@ -197,6 +234,7 @@ class Plugins {
       );
     const request = await this.#request(call, endpoint?.usesPod);
     if (request.addresses.length === 0) request.addresses = requestedAddresses(call);
+    if (this.#o.handlesAllCalls) await this.#releaseEarlierRun(call);
     // An ADD that was killed before it wrote the endpoint may have left its link and addresses.
     const held = endpoint ? await this.#ipam.addressesOf(handleOf(call), this.#o.nodeName) : [];
     const addresses =

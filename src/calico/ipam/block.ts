@@ -174,3 +174,15 @@ export function expireCooldowns(block: BlockSpec, cooldown: number, now: number)
     sequenceNumberForAllocation: Object.fromEntries(sequences),
   };
 }
+
+export interface BlockAllocation {
+  block: string;
+  allocation: Allocation;
+}
+
+export const allocationsOn = (blocks: readonly BlockSpec[], node: string): BlockAllocation[] =>
+  blocks.flatMap((block) =>
+    allocationsOf(block)
+      .filter(({ attribute }) => attribute.secondary?.node === node)
+      .map((allocation) => ({ block: block.cidr, allocation })),
+  );

@@ -5,21 +5,9 @@ import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { isDatastoreLocked } from "../model/datastore-lock.ts";
-import { type Allocation, allocationsOf } from "./block.ts";
+import { type Allocation, allocationsOf, allocationsOn, type BlockAllocation } from "./block.ts";
 import type { Ipam } from "./ipam.ts";
 import { type BlockSpec, blockAffinities, ipamBlocks } from "./model/resources.ts";
-
-export interface Leak {
-  block: string;
-  allocation: Allocation;
-}
-
-const allocationsOn = (blocks: readonly BlockSpec[], node: string): Leak[] =>
-  blocks.flatMap((block) =>
-    allocationsOf(block)
-      .filter(({ attribute }) => attribute.secondary?.node === node)
-      .map((allocation) => ({ block: block.cidr, allocation })),
-  );
 
 /**
  * Returns the allocations whose pod is gone, finished, on another node, or has other addresses. A
@@ -29,7 +17,7 @@ export function leaksOf(
   blocks: readonly BlockSpec[],
   node: string,
   nodePods: readonly coreV1.Pod[],
-): Leak[] {
+): BlockAllocation[] {
   const podsByKey = new Map(
     nodePods.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]),
   );
@@ -52,7 +40,7 @@ export function leaksOf(
     .flat();
 }
 
-const isTunnelAddress = ({ allocation }: Leak): boolean =>
+const isTunnelAddress = ({ allocation }: BlockAllocation): boolean =>
   allocation.attribute.secondary?.type?.endsWith("TunnelAddress") ?? false;
 
 /** Returns the deleted nodes that still have allocations or affinities. */
@@ -67,7 +55,7 @@ export function findDeletedNodes(
   return [...new Set([...allocationNodes, ...affinityNodes])].filter((node) => !existing.has(node));
 }
 
-const keyOf = ({ block, allocation }: Leak) =>
+const keyOf = ({ block, allocation }: BlockAllocation) =>
   `${block} ${allocation.address.value} ${JSON.stringify(allocation.attribute)}`;
 
 export type ListWorkloads = (node: string) => Promise<readonly coreV1.Pod[]>;

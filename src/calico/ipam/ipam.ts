@@ -16,6 +16,8 @@ import { type Clock, realClock } from "../../platform/time/clock.ts";
 import {
   allocate,
   allocationsOf,
+  allocationsOn,
+  type BlockAllocation,
   expireCooldowns,
   freeAddresses,
   isEmpty,
@@ -143,16 +145,9 @@ export class Ipam {
     );
   }
 
-  /** Returns the handles under which a pod's sandboxes have addresses on a node. */
-  async handlesOfPod(node: string, namespace: string, pod: string): Promise<string[]> {
-    const handles = (await this.#store.list(ipamBlocks))
-      .flatMap(({ spec }) => allocationsOf(spec))
-      .filter(
-        ({ attribute: { secondary } }) =>
-          secondary?.node === node && secondary.namespace === namespace && secondary.pod === pod,
-      )
-      .flatMap(({ attribute }) => attribute.handle_id ?? []);
-    return [...new Set(handles)];
+  async allocationsOn(node: string): Promise<BlockAllocation[]> {
+    const blocks = (await this.#store.list(ipamBlocks)).map(({ spec }) => spec);
+    return allocationsOn(blocks, node);
   }
 
   /** Releases a handle's addresses, or only the given ones. Idempotent. */

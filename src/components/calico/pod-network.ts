@@ -210,6 +210,7 @@ export const calicoNetwork: PodNetwork = {
         linkPrefix,
         mtu: () => current?.mtu ?? node.mtu,
         runtimeForgetsFlows: true,
+        handlesAllCalls: true,
         withoutLinkLocal: true,
       }),
       masquerades: true,
@@ -235,7 +236,7 @@ export const calicoNetwork: PodNetwork = {
     for (const family of ["ip", "ip6"] as const)
       await new Nft().delete({ family, name: tableOf(cluster.clusterId) });
   },
-  // A pod's veth disappears with its namespace, and garbage collection releases its address after
-  // the next start.
+  // A pod's veth disappears with its namespace, and the first ADD after the next start releases its
+  // address.
   teardownPlugins: new Map([["calico", async () => undefined]]),
 };
