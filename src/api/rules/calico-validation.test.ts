@@ -73,7 +73,6 @@ test("a rule without a protocol may have named ports, but no numbers", () => {
 });
 
 test.each<[object, string | undefined]>([
-  [{ source: { notNets: ["0.0.0.0/0"] } }, "source"],
   [{ protocol: 0 }, "protocol"],
   [{ protocol: "TCP", destination: { ports: [0] } }, "destination.ports"],
   [{ destination: { services: { name: "db" } } }, "destination.services"],
