@@ -53,7 +53,17 @@ export class StaticPodSource {
     };
     if (path)
       this.#sources.push(
-        new StaticPods({ ...common, path, period: fileCheckFrequency, outlastsWrites: true }),
+        new StaticPods({
+          ...common,
+          path,
+          period: fileCheckFrequency,
+          outlastsWrites: true,
+          isRunning: (pod) => isRunning(context.pleg.get(pod.metadata.uid!)),
+          onOverridden: (pod, { used, ignored }) => {
+            const message = `${ignored} is ignored, because ${used} describes the same static pod and is last by name: move one of them out of the directory`;
+            recorder(context, pod)("Warning", "DuplicateManifest", message);
+          },
+        }),
       );
     if (url)
       this.#sources.push(

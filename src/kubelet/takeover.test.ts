@@ -88,6 +88,20 @@ test("an unchanged static pod keeps running, also beside an earlier manifest of 
   expect(runtime.calls.filter((call) => call.startsWith("stop"))).toEqual([]);
 });
 
+test("a copy of a manifest gets an event, and restarts no pod, also with a new kubelet", async () => {
+  await using fixture = await startMemoryNode();
+  const { node } = fixture;
+  await runStaticPod(fixture);
+  writeManifest(node, "1", "db.json.bak");
+  const warning = /^DuplicateManifest: \S+\/db\.json is ignored, because \S+\/db\.json\.bak /;
+  await untilTrue(async () => (await node.events("db-n1")).some((event) => warning.test(event)));
+  await node.kubelet.stop();
+  writeManifest(node, "1", "a.json");
+  writeManifest(node, "2");
+  await node.restart();
+  expect(await settle(fixture)).toEqual([]);
+});
+
 test("another kubelet's static pod of the same name is neither stopped nor waited for", async () => {
   await using fixture = await startMemoryNode();
   const { node, runtime } = fixture;

@@ -29,6 +29,10 @@ export class PodSet {
     this.#sink = sink;
   }
 
+  has(pod: coreV1.Pod): boolean {
+    return this.#pods.has(pod.metadata.uid!);
+  }
+
   /** Reports the differences. A pod that changes and keeps its UID is deleted and put again. */
   replace(pods: Iterable<coreV1.Pod>): void {
     const next = new Map(Array.from(pods, (pod) => [pod.metadata.uid!, pod]));

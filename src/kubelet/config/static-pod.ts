@@ -84,15 +84,25 @@ export function staticPod(
   return deepFreeze(result);
 }
 
+export interface Manifest {
+  pod: coreV1.Pod;
+  /** The pod that this document would give in another file. Only its UID differs. */
+  podIn(file: string): coreV1.Pod;
+}
+
 /** Throws at the first document that is not a valid pod. */
 export function* staticPodsIn(
   text: string,
   nodeName: string,
   file: string,
   gates: FeatureGates,
-): Generator<coreV1.Pod> {
-  for (const document of parseDocuments(text, { allowDuplicates: true }))
-    yield staticPod(document, nodeName, file, gates);
+): Generator<Manifest> {
+  for (const document of parseDocuments(text, { allowDuplicates: true })) {
+    const pod = staticPod(document, nodeName, file, gates);
+    const podIn = (other: string): coreV1.Pod =>
+      other === file ? pod : staticPod(document, nodeName, other, gates);
+    yield { pod, podIn };
+  }
 }
 
 /** The pods of a URL's answer, which is a Pod, a PodList or empty. Throws if one is not valid. */

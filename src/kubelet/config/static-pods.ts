@@ -12,6 +12,7 @@ import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { type DirectoryWatcher, watchDirectory } from "../../platform/watch-directory.ts";
 import { fullNameOf, MAX_MANIFEST_SIZE, PodSet, type PodSink } from "./pod-set.ts";
 import { CHECK_FREQUENCY } from "./settings.ts";
+import type { Manifest } from "./static-pod.ts";
 
 /** Milliseconds to wait after a change, because editors write a file in several steps. */
 const DEBOUNCE_DELAY = 20;
@@ -27,6 +28,10 @@ export interface StaticPodsOptions extends PodSink {
    * be half written.
    */
   outlastsWrites?: boolean;
+  /** Whether the pod runs already, as after a restart of the kubelet. */
+  isRunning?(pod: coreV1.Pod): boolean;
+  /** Called when a file starts to be overridden by another, and when it is edited meanwhile. */
+  onOverridden?(pod: coreV1.Pod, files: { used: string; ignored: string }): void;
   nodeName: string;
   gates: FeatureGates;
   log: Logger;
@@ -35,7 +40,11 @@ export interface StaticPodsOptions extends PodSink {
 
 interface ValidFile {
   text: string;
-  pods: readonly coreV1.Pod[];
+  manifests: readonly Manifest[];
+}
+
+interface ManifestInFile extends Manifest {
+  file: string;
 }
 
 /** Throws for other errors than a missing file, which must not look like a removed manifest. */
@@ -51,6 +60,8 @@ export class StaticPods {
   /** By path, so that the periodic read parses no file again. */
   #valid = new Map<string, ValidFile>();
   #errors = new Map<string, Error>();
+  /** The overridden files that have been reported, each with its pod and content. */
+  #reported = new Set<string>();
   #watcher: DirectoryWatcher | undefined;
   /** The inode and creation time of what is watched. A replaced path needs another watcher. */
   #watched: string | undefined;
@@ -126,8 +137,8 @@ export class StaticPods {
     return names.sort().map((name) => join(path, name));
   }
 
-  /** Adds the file's pods to `pods`, also those before an invalid document, at which it throws. */
-  async #load(file: string, pods: coreV1.Pod[]): Promise<string | undefined> {
+  /** Adds the file's manifests, also those before an invalid one, at which it throws. */
+  async #load(file: string, manifests: Manifest[]): Promise<string | undefined> {
     const found = await statIfPresent(file);
     // Reading a FIFO would wait for a writer.
     if (!found?.isFile()) return undefined;
@@ -135,46 +146,77 @@ export class StaticPods {
       throw new Error(`${file} exceeds ${MAX_MANIFEST_SIZE >> 20} MiB`);
     const text = decodeText(await readFile(file));
     const known = this.#valid.get(file);
-    if (known?.text === text) pods.push(...known.pods);
+    if (known?.text === text) manifests.push(...known.manifests);
     else {
       const { staticPodsIn } = await import("./static-pod.ts");
-      for (const pod of staticPodsIn(text, this.#o.nodeName, file, this.#o.gates)) pods.push(pod);
+      for (const manifest of staticPodsIn(text, this.#o.nodeName, file, this.#o.gates))
+        manifests.push(manifest);
     }
     return text;
   }
 
   async #read(isAfterChange: boolean): Promise<void> {
     const { log, outlastsWrites } = this.#o;
-    const byName = new Map<string, { file: string; pod: coreV1.Pod }>();
+    const byName = new Map<string, ManifestInFile[]>();
+    const broken: string[] = [];
     const valid = new Map<string, ValidFile>();
     const errors = new Map<string, Error>();
     for (const file of await this.#files()) {
-      const pods: coreV1.Pod[] = [];
+      const manifests: Manifest[] = [];
       try {
-        const text = await this.#load(file, pods);
+        const text = await this.#load(file, manifests);
         if (text === undefined) continue;
-        valid.set(file, { text, pods });
+        valid.set(file, { text, manifests });
       } catch (error) {
         errors.set(file, error as Error);
         log.error("Could not process manifest file", error, { file });
       }
-      const isBroken = errors.has(file) || pods.length === 0;
+      const isBroken = errors.has(file) || manifests.length === 0;
+      if (isBroken) broken.push(file);
       const kept = isBroken && isAfterChange && outlastsWrites ? this.#valid.get(file) : undefined;
       if (kept) valid.set(file, kept);
-      for (const pod of kept?.pods ?? pods) {
-        const name = fullNameOf(pod);
-        const ignored = byName.get(name)?.file;
-        if (ignored)
-          log.warn("Two manifests describe one static pod; the last one runs", {
-            pod: name,
-            file,
-            ignored,
-          });
-        byName.set(name, { file, pod });
+      for (const manifest of kept?.manifests ?? manifests) {
+        const name = fullNameOf(manifest.pod);
+        byName.set(name, [...(byName.get(name) ?? []), { ...manifest, file }]);
       }
     }
     this.#valid = valid;
     this.#errors = errors;
-    this.#pods.replace(Array.from(byName.values(), ({ pod }) => pod));
+    const chosen = new Map([...byName.values()].map((all) => [this.#choose(all, broken), all]));
+    this.#pods.replace(chosen.keys());
+    this.#reportOverridden(chosen);
+  }
+
+  /**
+   * Of the manifests of one pod, the last counts, as upstream. A UID depends on the file's path, so
+   * the pod keeps that of the file it was started from, or a copy would restart it.
+   */
+  #choose(manifests: readonly ManifestInFile[], broken: readonly string[]): coreV1.Pod {
+    const { podIn } = manifests.at(-1)!;
+    const pods = [...manifests.map(({ file }) => file), ...broken].map(podIn);
+    return (
+      pods.find((pod) => this.#pods.has(pod)) ??
+      pods.find((pod) => this.#o.isRunning?.(pod)) ??
+      pods[0]!
+    );
+  }
+
+  #reportOverridden(chosen: ReadonlyMap<coreV1.Pod, readonly ManifestInFile[]>): void {
+    const before = this.#reported;
+    this.#reported = new Set();
+    for (const [pod, manifests] of chosen) {
+      const used = manifests.at(-1)!.file;
+      for (const { file: ignored } of manifests.slice(0, -1)) {
+        const key = [pod.metadata.uid, used, ignored, this.#valid.get(ignored)?.text].join("\0");
+        this.#reported.add(key);
+        if (before.has(key)) continue;
+        this.#o.log.warn("Two manifests describe one static pod; the last one runs", {
+          pod: fullNameOf(pod),
+          file: used,
+          ignored,
+        });
+        this.#o.onOverridden?.(pod, { used, ignored });
+      }
+    }
   }
 }
