@@ -1,11 +1,11 @@
-// The DNS server, started while the API server is down.
+// The DNS server, started while the API server is down or its Corefile is invalid.
 //
 // @needs linux
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { configMaps, namespaces, resource, services } from "../client/resources.ts";
+import { configMaps, coreEvents, namespaces, resource, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
 import type { DnsServerOptions } from "./dns-server.ts";
@@ -98,4 +98,45 @@ test("with a ConfigMap, it forwards only by the last Corefile that it has seen",
   const second = await start({ corefile });
   expect(await second.rcode("stub.test")).toBe("NOERROR");
   expect(upstream.queries).toEqual([]);
+});
+
+/** Serves a valid Corefile, breaks it, calls `meanwhile`, and starts another server. */
+async function restartWithTypo(meanwhile: (copyFile: string) => void) {
+  const dir = stack.adopt(mkdtempSync(join(tmpdir(), "cold-start-")), (path) =>
+    rmSync(path, { recursive: true }),
+  );
+  const corefile = { namespace: "default", name: "dns", copyFile: join(dir, "copy") };
+  const maps = resource(api, configMaps, "default");
+  const Corefile = ". {\n hosts {\n 192.0.2.2 stub.test\n }\n}";
+  beforeList = async () => {};
+  await maps.create({ metadata: { name: "dns" }, data: { Corefile } });
+  const first = await start({ corefile });
+  await first.started;
+  await first.server.stop();
+  await maps.patch("dns", "merge", { data: { Corefile: ". {\n cahce\n}" } });
+  meanwhile(corefile.copyFile);
+  const { server, started, rcode } = await start({ corefile });
+  await started;
+  const events = resource(api, coreEvents);
+  const event = await until("the event", async () => (await events.list()).items[0]);
+  return { rcode, event: event.message, finding: server.findings[0]?.detail };
+}
+
+test("with an invalid Corefile, it serves the last valid one", async () => {
+  const { rcode, event, finding } = await restartWithTypo(() => {});
+  expect([await rcode("stub.test"), upstream.queries]).toEqual(["NOERROR", []]);
+  expect(event).toContain("keeping the previous configuration: line 2");
+  expect(finding).toContain("ignores its invalid Corefile: line 2");
+});
+
+test.each<[string, (file: string) => void]>([
+  ["is missing", (file) => rmSync(file)],
+  ["is corrupt", (file) => writeFileSync(file, "{")],
+  ["is invalid", (file) => writeFileSync(file, '{"Corefile":". {"}')],
+  ["is of no ConfigMap", (file) => writeFileSync(file, "null")],
+])("with an invalid Corefile and a copy that %s, it reports the default", async (_, change) => {
+  const { rcode, event, finding } = await restartWithTypo(change);
+  expect(await rcode("a.test")).toBe("NOERROR");
+  expect(event).toMatch(/serving the default configuration.*line 2/);
+  expect(finding).toMatch(/serves the default configuration.*line 2/);
 });

@@ -11,6 +11,8 @@ import type { DnsSettings } from "./settings.ts";
 
 export interface Configuration extends Corefile {
   files: Files;
+  /** Set if no Corefile is behind it. */
+  isDefault?: true;
 }
 
 /**
@@ -28,7 +30,7 @@ export function defaultConfiguration(
     forwards: [{ zones: [""], except: [], to, policy: "sequential", maxConcurrent: 1000 }],
     cache: defaultCacheConfig(cacheTtl),
   };
-  return { servers: [server], warnings: [], files: diskFiles("/") };
+  return { servers: [server], warnings: [], files: diskFiles("/"), isDefault: true };
 }
 
 const parseConfiguration = (text: string, files: Files, domain: string): Configuration => ({

@@ -1,6 +1,7 @@
 // The DNS server: feeds the zone from informers, loads the configuration, and opens the listeners.
 
 import { setTimeout as delay } from "node:timers/promises";
+import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
@@ -16,7 +17,7 @@ import {
 } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
-import { readJson, writeAtomic } from "../platform/files.ts";
+import { readJson, writeDurable } from "../platform/files.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import {
@@ -41,7 +42,7 @@ type ConfigMapData = Readonly<Record<string, string>> | null;
 interface ConfigMapSource {
   namespace: string;
   name: string;
-  /** Keeps a copy of the ConfigMap's data, for a start while the API server is down. */
+  /** Keeps the last valid data, for a start while the API server is down or the data is invalid. */
   copyFile?: string;
 }
 
@@ -73,6 +74,9 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
 /** Milliseconds after the start for which queries wait for the caches. Clients retry after 5 s. */
 const SYNC_WAIT = 3000;
 
+const DEFAULT_SERVED =
+  "the default configuration, which forwards all names outside the cluster to the machine's DNS servers";
+
 /** The ConfigMap with which k3s and AKS extend their Corefile. */
 const CUSTOM_CONFIG_MAP = "coredns-custom";
 const CUSTOM_IGNORED = `the ConfigMap ${CUSTOM_CONFIG_MAP} has no effect in kubun: move its entries into the Corefile of the ConfigMap coredns`;
@@ -102,7 +106,10 @@ export class DnsServer implements Component {
   #podsSynced: Promise<void> | undefined;
   /** Milliseconds. */
   #lameDuck = 0;
-  #isConfigured = false;
+  /** Whether the configuration in force is from a Corefile, and not the default. */
+  #servesCorefile = false;
+  /** What `copyFile` holds. */
+  #copy: ConfigMapData | undefined;
   #ready = false;
   #stopped = false;
 
@@ -221,8 +228,8 @@ export class DnsServer implements Component {
   /** Without a copy nothing is forwarded, because the default servers lack the stub domains. */
   async #applyCopy({ copyFile }: ConfigMapSource): Promise<void> {
     try {
-      const data = copyFile === undefined ? undefined : readJson<ConfigMapData>(copyFile);
-      if (data !== undefined) await this.#apply(this.#fromConfigMap(data));
+      this.#copy = copyFile === undefined ? undefined : readJson<ConfigMapData>(copyFile);
+      if (this.#copy !== undefined) await this.#apply(this.#fromConfigMap(this.#copy));
     } catch (err) {
       this.#log.warn("Ignoring the copy of the Corefile", { file: copyFile, err });
     }
@@ -236,8 +243,10 @@ export class DnsServer implements Component {
     });
     await informer.synced;
     const saveCopy = (data: ConfigMapData): void => {
+      if (!copyFile || deepEqual(data, this.#copy)) return;
       try {
-        if (copyFile) writeAtomic(copyFile, JSON.stringify(data), 0o600);
+        writeDurable(copyFile, JSON.stringify(data), 0o600);
+        this.#copy = data;
       } catch (err) {
         this.#log.warn("Failed to save a copy of the Corefile", { file: copyFile, err });
       }
@@ -248,7 +257,7 @@ export class DnsServer implements Component {
     };
     const exists = informer.lister.list().length > 0;
     // An invalid Corefile leaves the previous configuration in force, so there has to be one.
-    if (!exists || !this.#isConfigured) void this.#apply(this.#defaultConfiguration);
+    if (!exists || !this.#servesCorefile) void this.#apply(this.#defaultConfiguration);
     if (!exists) saveCopy(null);
     if (name === "coredns") this.#watchCustomConfigMap(namespace);
     this.#removeHandlers.push(
@@ -288,21 +297,22 @@ export class DnsServer implements Component {
     } catch (error) {
       const { message } = error as Error;
       this.#reloadError = message;
-      this.#log.error("Failed to reload Corefile; keeping the previous configuration", undefined, {
-        err: message,
-      });
+      const outcome = this.#servesCorefile
+        ? "Failed to reload Corefile; keeping the previous configuration"
+        : `Failed to load Corefile; serving ${DEFAULT_SERVED}`;
+      this.#log.error(outcome, undefined, { err: message });
       if (map)
         this.#events.event(
           referenceTo(map, configMaps),
           "Warning",
           "InvalidCorefile",
-          `Failed to reload Corefile; keeping the previous configuration: ${message}`,
+          `${outcome}: ${message}`,
         );
       return false;
     }
   }
 
-  async #apply({ servers, files, warnings }: Configuration): Promise<void> {
+  async #apply({ servers, files, warnings, isDefault }: Configuration): Promise<void> {
     this.hasLocalMetrics = servers.some((server) => server.hasLocalMetrics);
     for (const warning of warnings)
       this.#log.warn("Ignoring Corefile directive", { what: warning });
@@ -323,7 +333,7 @@ export class DnsServer implements Component {
     this.#forwarders = blocks.flatMap(({ forwarders }) => forwarders);
     this.metrics.caches = this.#forwarders.map(({ cache }) => cache);
     this.#handler.configure(blocks);
-    this.#isConfigured = true;
+    this.#servesCorefile = !isDefault;
   }
 
   /** Starts watching pods, and resolves when the zone has all of them. */
@@ -353,10 +363,11 @@ export class DnsServer implements Component {
     const findings = this.#forwarders.flatMap(({ problem }): ComponentFinding[] =>
       problem ? [{ code: "UpstreamDnsFailing", detail: problem }] : [],
     );
+    const instead = this.#servesCorefile ? "" : ` and serves ${DEFAULT_SERVED}`;
     if (this.#reloadError)
       findings.push({
         code: "EditIgnored",
-        detail: `kube-dns ignores its invalid Corefile: ${this.#reloadError}`,
+        detail: `kube-dns ignores its invalid Corefile${instead}: ${this.#reloadError}`,
       });
     if (this.#customConfigMap?.lister.list().some(hasEntries))
       findings.push({ code: "EditIgnored", detail: CUSTOM_IGNORED });

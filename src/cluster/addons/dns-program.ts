@@ -1,5 +1,4 @@
 // The entry point of the DNS process.
-import { dirname, join } from "node:path";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { openDns } from "../../components/dns/open.ts";
 import type { Component } from "../../platform/component.ts";
@@ -19,19 +18,18 @@ export interface DnsProgramSettings {
    * because the kube-dns Service targets it.
    */
   portFile: string;
+  /** The file that stores the last valid Corefile. */
+  copyFile: string;
 }
 
-export default function dnsProgram({ api, ip, domain, portFile }: DnsProgramSettings): Component {
+export default function dnsProgram(settings: DnsProgramSettings): Component {
+  const { api, ip, domain, portFile, copyFile } = settings;
   const options = {
     transport: transportOf(api),
     domain,
     listen: [{ host: ip, port: Number(readText(portFile) ?? 0) }],
     resolvConf: "/etc/resolv.conf",
-    corefile: {
-      namespace: "kube-system",
-      name: "coredns",
-      copyFile: join(dirname(portFile), "corefile.json"),
-    },
+    corefile: { namespace: "kube-system", name: "coredns", copyFile },
   };
   return openDns(options, function* (server, answer) {
     writeAtomic(portFile, String(urlPort(server.address)), 0o600);

@@ -16,6 +16,7 @@ import {
   dnsSlice,
   MANAGED_BY_LABEL,
 } from "../model/dns-slice.ts";
+import { COREFILE_COPY } from "../model/layout.ts";
 import { firstNodeAddress } from "../model/node-layout.ts";
 import { isInstallerRunning } from "../model/service-start.ts";
 import { addonRunDir } from "../processes/addon-files.ts";
@@ -109,6 +110,7 @@ export async function startDns(context: ControlPlaneContext, host: string): Prom
     api: apiAccess(plane.server, dir.file("pki/ca.crt"), certificate),
     ip: host,
     domain: cluster.clusterDomain,
+    copyFile: dir.file(COREFILE_COPY),
   });
   addComponent(dns);
   await progress.run(DNS_SERVICE_NAME, async () => {

@@ -19,6 +19,8 @@ export const RESTORE_MARKER = ".kubun-restoring";
 export const GROWTH_MARKER = "growing";
 /** Has the files of the working settings while others are on trial. */
 export const WORKING_FILES_DIR = "earlier-settings";
+/** The last valid data of the ConfigMap coredns, which DNS serves while the ConfigMap is invalid. */
+export const COREFILE_COPY = "corefile.json";
 
 /**
  * Each row has a regular expression for each path component, and covers everything below it unless
@@ -45,6 +47,8 @@ const layout: Readonly<Record<string, Entry>> = {
   "spec-files": { backup: true, clone: true },
   [WORKING_FILES_DIR]: {},
   "manifest-edits": { backup: true, clone: true },
+  // Earlier releases would refuse a backup with this file.
+  "corefile\\.json": { clone: true },
   registry: { clone: true },
   "registry/(port|uploads)": {},
   "runtime-fs(\\.img)?": {},

@@ -295,3 +295,21 @@ test("the node has the control plane's role, and a patch of the Corefile takes e
     cluster.kubectl(["exec", "p", "--", "nslookup", "-type=a", "api.example."]).catch(() => false),
   );
 });
+
+test("the last valid Corefile is served after down and up", async () => {
+  const patch = (Corefile: string) =>
+    cluster.kubectl([
+      ...["patch", "configmap", "-n", "kube-system", "coredns"],
+      ...["-p", JSON.stringify({ data: { Corefile } })],
+    ]);
+  const resolves = () =>
+    until("the private name", () =>
+      cluster.kubectl(["exec", "p", "--", "nslookup", "-type=a", "printer.example."]),
+    );
+  await patch(". {\n hosts {\n 192.0.2.31 printer.example\n }\n}");
+  await resolves();
+  await patch(". {\n cahce\n}");
+  expect((await cluster.kubun(["down"])).code).toBe(0);
+  await cluster.start();
+  expect(await resolves()).toContain("192.0.2.31");
+});
