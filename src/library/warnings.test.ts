@@ -70,7 +70,7 @@ test.each([
   expect(warnings).toEqual([expect.stringContaining(text)]);
   using services = await connectServices({ kubeconfig: await cluster.kubeconfig() });
   const fault = await services.faults.add({ type: "error", resources: [resource] });
-  expect(fault.warnings).toEqual([expect.stringContaining(text)]);
+  expect(fault.warnings?.messages).toEqual([expect.stringContaining(text)]);
 });
 
 test("a fault for a resource that is served gets no warning", async () => {
