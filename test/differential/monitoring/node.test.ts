@@ -309,12 +309,13 @@ describe.skipIf(lacks(...needs))("a node beside upstream's", () => {
         ["the pod's quota", scraped.sum("container_spec_cpu_quota", { pod: "app", container: "" })],
       ];
       expect(valuesOf(own)).toEqual(valuesOf(expected));
+      // The startup probe is a third process while it runs.
+      expect(own.sum("container_processes", container)).toBe(2);
+      expect(own.sum("container_tasks_state", { ...container, state: "sleeping" })).toBe(2);
     });
     const [own] = await scrapeBoth("/metrics/cadvisor");
     const value = (name: string, labels = {}): number =>
       own.sum(`container_${name}`, { ...container, ...labels })!;
-    expect(value("processes")).toBe(2);
-    expect(value("tasks_state", { state: "sleeping" })).toBe(2);
     expect(value("memory_cache")).toBeGreaterThanOrEqual(3 * MIB);
     expect(value("memory_max_usage_bytes")).toBeWithin(4 * MIB, 64 * MIB + 1);
     expect(value("memory_failures_total", { failure_type: "pgfault" })).toBeGreaterThan(0);
