@@ -123,7 +123,7 @@ test.each(["a notin {'b'}", "a startswith 'b'", "a endswith 'b'"])(
 test("notNets limits a rule to the IP families that it names", () => {
   const notNets = ["10.0.0.0/8"];
   expect(sourceOf({ notNets }).nets).toEqual([parseNetwork("0.0.0.0/0")]);
-  expect(sourceOf({ nets: ["::/0"], notNets }).nets).toEqual([]);
+  expect(sourceOf({ nets: ["::/0"], notNets }).nets).toEqual([parseNetwork("::/0")]);
   expect(sourceOf({ notNets: [...notNets, "fd00::/8"] }).nets).toHaveLength(2);
 });
 

@@ -144,18 +144,19 @@ function entitySelector(e: CalicoEntity, namespace: string | undefined): Selecto
   );
 }
 
-/** As upstream, `notNets` limits a rule to the IP families that it names. */
+/**
+ * As upstream, `notNets` limits a rule to the IP families that it names. Beside `nets` of only the
+ * other family, which upstream refuses, it does not: 0.8.0 stored and enforced such a Deny.
+ */
 function netsOf(e: CalicoEntity): Pick<EntityMatch, "nets" | "notNets"> {
   const nets = e.nets?.length ? e.nets.map(network) : undefined;
   if (!e.notNets?.length) return nets ? { nets } : {};
   const notNets = e.notNets.map(network);
   const families = [...new Set(notNets.map(({ family }) => family))];
-  return {
-    nets:
-      nets?.filter(({ family }) => families.includes(family)) ??
-      families.map((family): Network => ({ family, base: 0n, prefix: 0 })),
-    notNets,
-  };
+  const limited =
+    nets?.filter(({ family }) => families.includes(family)) ??
+    families.map((family): Network => ({ family, base: 0n, prefix: 0 }));
+  return { nets: nets && limited.length === 0 ? nets : limited, notNets };
 }
 
 function entity(
