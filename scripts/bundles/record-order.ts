@@ -26,18 +26,16 @@ export async function recordProfiles(build: Build): Promise<string[][]> {
     KUBECONFIG: join(scratch.path, "config"),
   };
 
-  async function record(name: string, start: readonly string[]): Promise<string[][]> {
-    // An isolated node can write only to the cluster's own directory.
-    const dataDir = join(scratch.path, "clusters", name);
-    const env = { ...ownEnv, [outputVariables[build]]: join(dataDir, "%p.order") };
+  async function record(name: string, start: readonly string[], dir: string): Promise<string[][]> {
+    const env = { ...ownEnv, [outputVariables[build]]: join(dir, "%p.order") };
     try {
       await mustRun([kubun, ...start, `--name=${name}`], { env });
       await delay(IDLE_TIME);
       await mustRun([kubun, "down", `--name=${name}`], { env: ownEnv });
-      return readdirSync(dataDir)
+      return readdirSync(dir)
         .filter((file) => file.endsWith(".order"))
         .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
-        .map((file) => readFileSync(join(dataDir, file), "utf8").split("\n"));
+        .map((file) => readFileSync(join(dir, file), "utf8").split("\n"));
     } finally {
       await mustRun([kubun, "down", "--purge", `--name=${name}`], { env: ownEnv });
     }
@@ -46,7 +44,12 @@ export async function recordProfiles(build: Build): Promise<string[][]> {
   await compile(kubun, { build, recordsOrder: build === "native" });
   // What only a kind cluster uses comes last, so that other clusters do not load it.
   return [
-    ...(await record("order-up", ["up", "--detach", "--port=0"])),
-    ...(await record("order-kind", ["kind", "create", "cluster"])),
+    ...(await record("order-up", ["up", "--detach", "--port=0"], scratch.path)),
+    // An isolated node can write only to the cluster's own directory.
+    ...(await record(
+      "order-kind",
+      ["kind", "create", "cluster"],
+      join(scratch.path, "clusters/order-kind"),
+    )),
   ];
 }
