@@ -36,6 +36,7 @@ export const areas: Readonly<Record<string, Area>> = {
   storage: {
     files: [
       "src/apiserver/registry/delete.ts",
+      "src/apiserver/storage/cacher.ts",
       "src/apiserver/storage/consistent-read.ts",
       "src/apiserver/storage/storage.ts",
       "src/apiserver/storage/watch-cache.ts",
@@ -47,6 +48,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "src/store/snapshot/file.ts",
       "src/store/snapshot/snapshots.ts",
       "src/store/wal/format.ts",
+      "src/store/wal/read.ts",
       "src/store/wal/scan.ts",
       "src/store/wal/wal.ts",
     ],

@@ -43,6 +43,11 @@ export const allowedSkips: readonly AllowedSkip[] = [
     reason: "needs a disk without project quotas",
   },
   {
+    file: "src/platform/linux/project-quota.test.ts",
+    name: "existing files count",
+    reason: "needs a disk with project quotas",
+  },
+  {
     file: "src/playground/",
     name: "in test:all",
     reason: "starts further clusters in browsers; test:all runs it",
