@@ -48,6 +48,8 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))(
         const victim = role === "leader" ? leader : others(cluster, leader)[0]!;
         const rest = others(cluster, victim);
         const disk = cluster.disks[cluster.members.indexOf(victim)]!;
+        // Without a journal, a directory whose first block is never written stays corrupt.
+        disk.flush();
         disk.fail();
         expect([role, await victim.ended()]).not.toEqual([role, 0]);
         expect(victim.log).toMatch(/EIO|input\/output error/);
@@ -89,6 +91,7 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))(
       const [member, disk] = [cluster.members[0]!, cluster.disks[0]!];
       let acknowledged = 0;
       while (acknowledged < 20) await put(member, `/broken/${acknowledged++}`);
+      disk.flush();
       disk.fail();
       for (let n = 0; n < 3; n++) {
         const refused = (await put(member, `/refused/${n}`).catch((e: unknown) => e)) as RpcError;

@@ -43,6 +43,10 @@ export class LoopDisk implements Disposable {
     must("mount", "-o", "errors=continue", this.#device, this.mountPoint);
   }
 
+  flush(): void {
+    must("sync", "--file-system", this.mountPoint);
+  }
+
   /** Drops the page cache, as a reboot does. The disk must not be in use. */
   remount(): void {
     must("umount", this.mountPoint);
