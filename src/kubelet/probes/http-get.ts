@@ -66,7 +66,7 @@ function requestHeaders({ action, purpose, version }: HttpGet, authority: string
 const REFERENCE = /^(?:([a-z][a-z\d+.-]*):)?(?:\/\/([^/?#]*))?([^?#]*)(\?[^#]*)?(#.*)?$/is;
 const AUTHORITY = /^(?:([\w\-.:~!$&'()*+,;=%@]*)@)?(?:\[[^\]]*\]|[^\s\\^`{|}:]*)(?::\d*)?$/;
 const BAD_ESCAPE = /%(?![\da-f]{2})/i;
-/** The characters that Go escapes in a path, and those that make it escape the path anew. */
+/** The characters that Go escapes in a path, and those that make it escape the path again. */
 const ESCAPED = /[^\w\-.~$&+,/:;=@]/gu;
 const INVALID = /[^\w\-.~$&+,/:;=@!'()*[\]%]/u;
 

@@ -78,7 +78,7 @@ export class Connection {
       const length = hop.method === "HEAD" ? 0 : head.length;
       if (length === "chunked" || length > reader.buffered)
         return responseOf(head, streamOf(reader.body(length), signal, keepsAlive(head), finish));
-      // A body that has arrived frees the connection even if nobody reads it.
+      // A body that has arrived frees the connection even if it is never read.
       const parts: Buffer[] = [];
       for await (const part of reader.body(length)) parts.push(part);
       finish(keepsAlive(head));

@@ -49,7 +49,7 @@ export class UnnamedFile implements ScratchFile {
     try {
       if (fd !== undefined) closeSync(fd);
     } catch {
-      // It reports a failed write of bytes that nobody will read.
+      // It reports a failed write of bytes that are never read again.
     }
   }
 
