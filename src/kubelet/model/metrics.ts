@@ -89,6 +89,10 @@ export const metrics = {
   ),
 };
 
+// As in Prometheus' Go client, a histogram without labels is served before its first observation.
+for (const histogram of [metrics.podStart, metrics.relist, metrics.relistInterval])
+  histogram.series();
+
 const ttls = {
   client: set.gauge(
     "kubelet_certificate_manager_client_ttl_seconds",
