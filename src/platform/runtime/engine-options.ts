@@ -14,6 +14,9 @@ export const heapOptions: Readonly<Record<string, string>> = {
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
   BUN_JSC_heapGrowthSteepnessFactor: "0",
   BUN_JSC_heapGrowthMaxIncrease: "1",
+  // That limit is at least this. With Bun's 8 MiB, a new cluster's first 2,000 pods would cause seven
+  // full collections.
+  BUN_JSC_largeHeapSize: String(16 * 2 ** 20),
   // A full collection starts once the old objects have grown to 1 / 0.43 - 1 times the live size,
   // which is by a third.
   BUN_JSC_minEdenToOldGenerationRatio: "0.43",
