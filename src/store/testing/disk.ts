@@ -92,7 +92,8 @@ export class TestDisk implements Disposable {
 
   [Symbol.dispose](): void {
     this.#spies.dispose();
-    for (const fd of this.#openPaths.keys()) fs.closeSync(fd);
+    // A spare segment closes itself after its current write, when the number could be another file's.
+    for (const [fd, path] of this.#openPaths) if (shortName(path) !== "spare.tmp") fs.closeSync(fd);
     fs.rmSync(this.dir, { recursive: true, force: true });
   }
 

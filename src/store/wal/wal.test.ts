@@ -386,7 +386,9 @@ test("preallocated segments are read back after a clean close and after a crash"
     expect(reopened.wal.truncated).toBeUndefined();
     await reopened.wal.append([entry(last + 1, filled(10))]);
     reopened.wal.close();
+    await reopened.wal.idle();
   }
+  await wal.idle();
 });
 
 test("a preallocated segment is released when the log needs its space, and none is created on a nearly full disk", async () => {
@@ -399,6 +401,8 @@ test("a preallocated segment is released when the log needs its space, and none 
   expect(spare.discard()).toBe(true);
   expect(spares(dir)).toEqual([]);
   expect(spare.discard()).toBe(false);
+  await spare.idle();
+  expect(disk.openFiles).toEqual([]);
   const huge = new SpareSegment(dir, 2 ** 50);
   huge.prepare();
   await until("the attempt to end", () => !huge.discard());
