@@ -144,9 +144,12 @@ test("a copy of a manifest restarts no pod, and each edit that it hides is repor
   expect(reports).toEqual(["a", "a", "0"].map((name) => `a.yaml.bak over ${name}.yaml`));
   expect(changes).toEqual([`put ${first}`]);
   rmSync(join(path, "0.yaml"));
+  // A read that is under way may have seen that file, and must end before the copy goes.
+  write("a.yaml", "3");
+  await until("the report of another edit", () => reports.length === 4);
   rmSync(join(path, "a.yaml.bak"));
   await until("the edit", () => changes.length === 3);
-  expect(changes.slice(1)).toEqual([`delete ${first}`, `put ${uidOf("a.yaml", "2")}`]);
+  expect(changes.slice(1)).toEqual([`delete ${first}`, `put ${uidOf("a.yaml", "3")}`]);
 });
 
 test.each([
