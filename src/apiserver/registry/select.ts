@@ -69,8 +69,11 @@ export function parseSelection(
     fields === "" ? undefined : parseSelector(parseFieldSelector, fields);
   if (field?.isEverything) field = undefined;
   const { fields: kindFields } = resource.storageKind;
-  const getter = (name: string): Getter | undefined =>
-    metadataFields[name] ?? (Object.hasOwn(kindFields, name) ? kindFields[name] : undefined);
+  // The name comes from the client, and an inherited member such as valueOf is no getter.
+  const getter = (name: string): Getter | undefined => {
+    const getters = Object.hasOwn(metadataFields, name) ? metadataFields : kindFields;
+    return Object.hasOwn(getters, name) ? getters[name] : undefined;
+  };
   for (const { field: name } of field?.requirements ?? []) {
     if (getter(name)) continue;
     throw Object.keys(kindFields).length > 0 || resource.info.schema.customShape
