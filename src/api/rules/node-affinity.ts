@@ -1,6 +1,6 @@
 // Node selectors and node affinity (k8s.io/component-helpers/scheduling/corev1/nodeaffinity).
 import type * as coreV1 from "../gen/core/v1.ts";
-import { expressionOperators, type Operator, satisfiesRequirement } from "./selectors.ts";
+import { expressionOperators, labelOf, type Operator, satisfiesRequirement } from "./selectors.ts";
 
 const operators: Readonly<Record<string, Operator>> = {
   ...expressionOperators,
@@ -21,7 +21,7 @@ export function matchesTerm(term: coreV1.NodeSelectorTerm, node: coreV1.Node): b
   const fields = term.matchFields ?? [];
   if (labels.length === 0 && fields.length === 0) return false;
   return (
-    labels.every((r) => matchesRequirement(r, node.metadata.labels?.[r.key])) &&
+    labels.every((r) => matchesRequirement(r, labelOf(node.metadata.labels, r.key))) &&
     fields.every((r) =>
       matchesRequirement(r, r.key === "metadata.name" ? node.metadata.name : undefined),
     )
