@@ -1,5 +1,13 @@
 import { expect, test } from "bun:test";
-import { format, indexKeysOf, type Labels, labelIndexKey, matches } from "./calico-selector.ts";
+import {
+  and,
+  format,
+  fromLabelSelector,
+  indexKeysOf,
+  type Labels,
+  labelIndexKey,
+  matches,
+} from "./calico-selector.ts";
 import { parseSelector, SelectorSyntaxError } from "./calico-selector-text.ts";
 
 const labels: Labels = [
@@ -27,7 +35,22 @@ test("expressions select as Calico reads them", () => {
     ["role starts with 'db'", true],
     ["role ends with '-2'", false],
     ["missing contains ''", false],
+    ["role contains 'x'", false],
+    ["role starts with 'b-'", false],
+    ["role ends with '-1'", true],
+    ["role ends with 'db'", false],
+    ["missing starts with ''", false],
+    ["missing ends with ''", false],
+    ["env == 'dev'", false],
+    ["env != 'dev'", true],
+    ["env == ''", false],
+    ["env == '&&'", false],
+    ["missing in {''}", false],
+    ["has(constructor)", false],
+    ["env == 'dev' || has(missing)", false],
+    ["env == 'dev' || has(env)", true],
     ["in == 'yes'", true],
+    ["has(env) && in in {'yes'}", true],
     ['k8s.io/a-b == "it\'s"', true],
     ["env == 'dev' || role == 'db-1' && has(env)", true],
     ["(env == 'dev' || role == 'db-1') && !has(env)", false],
@@ -73,4 +96,90 @@ test("a selector is indexed by its most selective label", () => {
   ]);
   expect(anchors("has(app)")).toBeUndefined();
   expect(anchors("app == 'a' || has(b)")).toBeUndefined();
+});
+
+test.each([
+  ["a in 'x'", "expected {, found x"],
+  ["a in {'x' 'y'}", "expected }, found y"],
+  ["a in {'x'", "expected }, found the end"],
+  ["has(a) '&&' has(b)", "unexpected && at the end"],
+  ["a 'in' {'x'}", "expected an operator after a, found in"],
+  ["'a' == 'x'", "expected a label, found a"],
+  ["all(a)", "all() takes no label"],
+  ["has(a) = ", 'unexpected characters in selector: "="'],
+])("%s is rejected: %s", (text, message) => {
+  expect(() => parseSelector(text)).toThrow(message);
+});
+
+test("a syntax error does not affect the next expression", () => {
+  expect(() => parseSelector("has(a) =")).toThrow(SelectorSyntaxError);
+  expect(format(parseSelector("has(a)"))).toBe("has(a)");
+  expect(format(parseSelector("has(b)"))).toBe("has(b)");
+});
+
+test.each([
+  [" ", "all()"],
+  ["a in {'x'}", "a == 'x'"],
+  ["a notin {'x', 'x'}", "a != 'x'"],
+  ["a in {'y','x'}", "a in {'x', 'y'}"],
+  ["a not  in {'y','x'}", "a not in {'x', 'y'}"],
+  ['a startswith "it\'s"', 'a starts with "it\'s"'],
+  ['a == "x"', "a == 'x'"],
+  ["!has(a)||has(b)", "(!(has(a)) || has(b))"],
+  ["has(a) && all() && (has(b) && has(c))", "(has(a) && has(b) && has(c))"],
+  ["all() && (has(a))", "has(a)"],
+  ["all() && all()", "all()"],
+])("the canonical form of %p is %s", (text, canonical) => {
+  expect(format(parseSelector(text))).toBe(canonical);
+});
+
+test("a conjunction leaves out absent terms", () => {
+  expect(format(and(undefined, parseSelector("has(a)")))).toBe("has(a)");
+});
+
+test("a namespace selector prefixes its labels, and defines all() and global()", () => {
+  const options = {
+    prefix: "pcns.",
+    all: parseSelector("has(a)"),
+    global: parseSelector("has(g)"),
+  };
+  expect(format(parseSelector("has(team) || all() || global()", options))).toBe(
+    "(has(pcns.team) || has(a) || has(g))",
+  );
+});
+
+test("of two layers with the same label, the first decides", () => {
+  const layers: Labels = [{ env: "dev" }, { env: "prod" }];
+  expect(matches(parseSelector("env == 'dev' && env != 'prod'"), layers)).toBe(true);
+});
+
+test.each([
+  "has(a) && app == 'web'",
+  "app == 'web' && has(a)",
+  "env in {'a', 'b'} && app == 'web'",
+  "app == 'web' && env in {'a', 'b'}",
+  "app == 'web' && pcns.team == 'red'",
+  "pcsa.team == 'red' && app == 'web'",
+])("%s is indexed by the object's own label with the fewest values", (text) => {
+  expect(indexKeysOf(parseSelector(text))).toEqual([labelIndexKey("app", "web")]);
+});
+
+test("a conjunction is indexed by an inherited label if it requires no other", () => {
+  expect(indexKeysOf(parseSelector("has(a) && pcns.team == 'red'"))).toEqual([
+    labelIndexKey("pcns.team", "red"),
+  ]);
+  expect(indexKeysOf(parseSelector("has(a) && b != 'x'"))).toBeUndefined();
+});
+
+test("a LabelSelector converts to an expression with the same meaning", () => {
+  const matchExpressions = [
+    { key: "b", operator: "In", values: ["x", "y"] },
+    { key: "c", operator: "NotIn", values: ["x"] },
+    { key: "d", operator: "Exists" },
+    { key: "e", operator: "DoesNotExist" },
+  ];
+  expect(format(fromLabelSelector({ matchLabels: { a: "x" }, matchExpressions }, "p."))).toBe(
+    "(p.a == 'x' && p.b in {'x', 'y'} && p.c != 'x' && has(p.d) && !(has(p.e)))",
+  );
+  expect(format(fromLabelSelector({}))).toBe("all()");
 });

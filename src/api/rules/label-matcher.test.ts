@@ -1,6 +1,12 @@
 import { expect, test } from "bun:test";
 import type * as metaV1 from "../gen/meta/v1.ts";
-import { labelMatcher, matchesLabels, selectsAll } from "./label-matcher.ts";
+import {
+  labelMatcher,
+  matchesLabels,
+  requiredLabels,
+  selectorOf,
+  selectsAll,
+} from "./label-matcher.ts";
 
 const labels = { app: "web", tier: "front" };
 
@@ -33,4 +39,21 @@ test("a Service's selector has to match something, an empty LabelSelector select
     undefined,
   ];
   expect(selectors.map(selectsAll)).toEqual([true, true, false, false]);
+});
+
+test("a selector requires the labels for which it allows only one value", () => {
+  const matchExpressions = [
+    { key: "one", operator: "In", values: ["a"] },
+    { key: "two", operator: "In", values: ["a", "b"] },
+    { key: "not", operator: "NotIn", values: ["a"] },
+  ];
+  expect(requiredLabels({ matchLabels: { app: "web" }, matchExpressions })).toEqual([
+    ["app", "web"],
+    ["one", "a"],
+  ]);
+});
+
+test("a selector is compiled once, however many objects it is asked about", () => {
+  const selector = { matchLabels: { app: "web" } };
+  expect(selectorOf(selector)).toBe(selectorOf(selector));
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { labelRequirements } from "../../../api/rules/selectors.ts";
+import { fieldRequirements, labelRequirements } from "../../../api/rules/selectors.ts";
 import type { Attributes } from "../../model/request.ts";
 import { compileMatchConditions } from "./conditions.ts";
 import { specOf } from "./spec.ts";
@@ -34,4 +34,34 @@ test("a match condition sees a selector only if it has requirements, each with v
   });
   expect(matches(`has(${selector})`, withLabels("size>1"))).toBe(false);
   expect(matches(`${selector}.requirements[0].values == []`, withLabels("app"))).toBe(true);
+});
+
+test("a match condition sees a field selector, and only one kind of attributes", () => {
+  const selector = "request.resourceAttributes.fieldSelector";
+  const fieldSelector = fieldRequirements("a=b");
+  const selected = { ...bare, resource: { ...resource, fieldSelector } };
+  expect(matches(`${selector}.requirements[0].key == 'a'`, selected)).toBe(true);
+  expect(matches(`has(${selector})`, { ...bare, resource })).toBe(false);
+  expect(matches("has(request.nonResourceAttributes)", selected)).toBe(false);
+});
+
+test("a false match condition skips the webhook, even if another one fails", () => {
+  const failing = "request.extra['absent'] == []";
+  const evaluate = (...expressions: string[]): boolean =>
+    compileMatchConditions(
+      expressions.map((expression) => ({ expression })),
+      "webhook",
+    )(specOf(bare));
+  expect(evaluate("true", "false")).toBe(false);
+  expect(evaluate(failing, "false")).toBe(false);
+  expect(() => evaluate(failing, "true")).toThrow("no such key");
+});
+
+test.each([
+  ["request.absent", "undefined field 'absent'"],
+  ["request.user", "must evaluate to bool"],
+])("the match condition %s is rejected: %s", (expression, why) => {
+  const compile = (): unknown => compileMatchConditions([{ expression }], "webhook");
+  expect(compile).toThrow(`webhook.matchConditions[0].expression: Invalid value: "${expression}"`);
+  expect(compile).toThrow(why);
 });
