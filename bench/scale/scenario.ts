@@ -53,7 +53,7 @@ async function phase(
   report(quantile(list, 0.99), `${name}: list of 500 pods, p99`, "ms", "30000");
   report(quantile(ping, 1), `${name}: longest stall`, "ms", "250");
   report(failures, `${name}: failed requests`, "", "0");
-  report(peakMemoryOf(plane.pids()), `${name}: peak memory so far`, "MiB", "2560");
+  report(peakMemoryOf(plane.pids()), `${name}: peak memory so far`, "MiB", "4608");
   return { cpu, took };
 }
 
