@@ -1,6 +1,7 @@
 // The members of Object.prototype are ordinary words in users' input.
 import { expect, test } from "bun:test";
 import { parse } from "./cel/parser.ts";
+import { bodyFormat, negotiate, patchFormat } from "./codec/media.ts";
 import { labelSelectorAsSelector, parseLabelSelector } from "./rules/selectors.ts";
 
 test.each(["constructor", "toString", "valueOf"])(
@@ -13,3 +14,9 @@ test.each(["constructor", "toString", "valueOf"])(
     ).toThrow("not a valid label selector operator");
   },
 );
+
+test.each(["constructor", "__proto__"])("%s is no media type", (word) => {
+  expect(negotiate(word, { formats: ["json"] })).toBeUndefined();
+  expect(bodyFormat(word)).toBeUndefined();
+  expect(patchFormat(word)).toBeUndefined();
+});

@@ -127,10 +127,10 @@ const matches = (pattern: string, type: string) =>
   (pattern.endsWith("/*") && type.startsWith(pattern.slice(0, -1)));
 
 /** Maps alternative media types that clients send to the canonical media type. */
-const aliases: Record<string, string> = {
-  "application/cbor-seq": "application/cbor",
-  "text/yaml": "application/yaml",
-};
+const aliases: ReadonlyMap<string, string> = new Map([
+  ["application/cbor-seq", "application/cbor"],
+  ["text/yaml", "application/yaml"],
+]);
 
 /** Chooses the response's representation; undefined if none is acceptable (406). */
 export function negotiate(
@@ -141,7 +141,7 @@ export function negotiate(
   const first = formats[0]!;
   if (!accept) return { format: first, pretty: false, stream: options.stream ?? false };
   for (const clause of clausesOf(accept)) {
-    const type = aliases[clause.type] ?? clause.type;
+    const type = aliases.get(clause.type) ?? clause.type;
     for (const format of clause.parameters.as === undefined ? formats : transformFormats) {
       if (!matches(type, mediaTypes[format])) continue;
       const found = parametersOf(clause.parameters, format, options);
@@ -185,7 +185,7 @@ const byType = new Map(
 export function bodyFormat(contentType: string | null | undefined): Format | undefined {
   if (!contentType) return "json";
   const { type } = parseMediaType(contentType);
-  return byType.get(aliases[type] ?? type);
+  return byType.get(aliases.get(type) ?? type);
 }
 
 const patchTypes = {
@@ -203,7 +203,6 @@ export const patchMediaTypes: readonly string[] = Object.keys(patchTypes);
 export function patchFormat(
   contentType: string | null | undefined,
 ): { patch: "json" | "merge" | "strategic" | "apply"; format: Format } | undefined {
-  return contentType
-    ? patchTypes[parseMediaType(contentType).type as keyof typeof patchTypes]
-    : undefined;
+  const { type } = parseMediaType(contentType ?? "");
+  return Object.hasOwn(patchTypes, type) ? patchTypes[type as keyof typeof patchTypes] : undefined;
 }
