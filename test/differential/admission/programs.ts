@@ -126,10 +126,9 @@ export async function startPrograms(configuration: Configuration = {}): Promise<
   }
 
   const ours = [process.execPath, MAIN, "kube-apiserver", `--emulated-version=${versions.kubun}`];
-  const both = await Promise.all([
-    start("kubun", ours),
-    start("upstream", [upstream("kube-apiserver"), ...versions.flags]),
-  ]);
+  // Upstream first tries a write on its cached object. If that is stale, admission runs twice.
+  const theirs = [upstream("kube-apiserver"), ...versions.flags, "--watch-cache=false"];
+  const both = await Promise.all([start("kubun", ours), start("upstream", theirs)]);
   const owned = resources.move();
   return { both, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }

@@ -29,8 +29,6 @@ async function configMapRequests(t: Trial): Promise<void> {
   const system = { uid: "mine", creationTimestamp: "2020-01-01T00:00:00Z", generation: 5 };
   await t.step("system fields", dryRun(path, { metadata: { name: "b", ...system } }));
   await t.step("update", put(`${path}/a`, { ...created, data: { a: "2" } }));
-  // Upstream would validate a stale update against its cache, if that is as old.
-  await t.waitFor(get(`${path}/a?resourceVersion=0`), '"a":"2"');
   await t.step("update with a conflict", put(`${path}/a`, { ...created, data: { a: "3" } }));
   await t.step("unconditional update", put(`${path}/a?${options}`, named("a")));
   await t.step("update of a missing one", put(`${path}/x`, named("x")));
