@@ -44,7 +44,12 @@ function drawSpec(random: () => number, exists: boolean): object {
   return exists && spec.clusterIP === "None" ? { ...spec, clusterIP: undefined } : spec;
 }
 
-/** Numbers the allocated values by their first appearance, so that a kept one shows. */
+const ALLOCATED = /10\.96\.\d+\.\d+|\b3\d{4}\b/g;
+
+/**
+ * Numbers the allocated values by their first appearance, so that a kept one shows. A released value
+ * is forgotten, because a server can draw it again by chance.
+ */
 function describe({ code, body }: Answer, allocated: string[]): string {
   if (code >= 400) {
     const fields = (body.details?.causes ?? []).map(({ field }: { field: string }) => field);
@@ -54,7 +59,9 @@ function describe({ code, body }: Answer, allocated: string[]): string {
   const text = JSON.stringify(fields, (key, value) =>
     /^\d+$/.test(key) && value?.port ? `${value.name}:${value.nodePort}` : value,
   );
-  return text.replace(/10\.96\.\d+\.\d+|\b3\d{4}\b/g, (value) => {
+  for (const [i, value] of allocated.entries())
+    if (!text.match(ALLOCATED)?.includes(value)) allocated[i] = "released";
+  return text.replace(ALLOCATED, (value) => {
     if (value.startsWith("10.96.0.") || Number(value) < PORT + 10) return value;
     return `#${allocated.includes(value) ? allocated.indexOf(value) : allocated.push(value) - 1}`;
   });

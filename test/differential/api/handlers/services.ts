@@ -1,7 +1,7 @@
 // The allocations of Services, and their repair.
 
 import { until } from "../../../../src/testing/until.ts";
-import { type Caller, named, type Scenarios } from "./scenario.ts";
+import { type Answer, type Caller, named, type Scenarios } from "./scenario.ts";
 
 const ADDRESSES = "/apis/networking.k8s.io/v1/ipaddresses";
 const ports = [{ port: 80 }];
@@ -34,17 +34,18 @@ export const serviceScenarios: Scenarios = {
     const address = `${ADDRESSES}/${spec.clusterIP}`;
     // Upstream looks at an address when its Service changes.
     let touches = 0;
-    const untilRepaired = (): Promise<true> =>
+    const untilRepaired = (): Promise<Answer["body"]> =>
       until(address, async () => {
         const metadata = { annotations: { touches: `${++touches}` } };
         await api.must("PATCH", `${api.core}/services/s`, { metadata });
-        return (await api.send("GET", address)).body.metadata.labels !== undefined;
+        const { body } = await api.send("GET", address);
+        return body.metadata.labels !== undefined && body;
       });
     await api.must("DELETE", address);
     await untilRepaired();
     await api.must("PATCH", address, { metadata: { labels: null } });
-    await untilRepaired();
-    const repaired = await api.must("GET", address);
+    // Upstream repairs by a deletion and a creation, and can do so again for a later touch.
+    const repaired = await untilRepaired();
     const events = `${api.core}/events?fieldSelector=reason=ClusterIPNotAllocated`;
     await api.until(events, ({ body }) => body.items.length > 0);
     const [event] = (await api.must("GET", events)).items;
