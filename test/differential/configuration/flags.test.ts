@@ -67,7 +67,16 @@ function encryptionConfig(): object {
   return configOf("EncryptionConfiguration", { resources });
 }
 
+/** Upstream writes these in the background, the EndpointSlice only after it is ready. */
+const ownCollections = [
+  "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices",
+  "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases",
+  "/api/v1/namespaces/kube-system/configmaps",
+];
+
 async function encryption(side: Side, etcd: RealEtcd): Promise<void> {
+  for (const path of ownCollections)
+    await until(path, async () => (await side.send({ path })).body.items?.length > 0);
   const metadata = { name: "a" };
   for (const path of ["/api/v1/nodes", `${DEFAULT}/secrets`, `${DEFAULT}/serviceaccounts`])
     await side.create(path, { metadata });
