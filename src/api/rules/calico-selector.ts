@@ -128,7 +128,7 @@ export function fromLabelSelector(selector: metaV1.LabelSelector, prefix = ""): 
       const name = prefix + key;
       if (operator === "exists") return { op: "has", key: name };
       if (operator === "!") return { op: "not", term: { op: "has", key: name } };
-      return { op: operator === "notin" || operator === "!=" ? "notin" : "in", key: name, values };
+      return { op: operator === "notin" ? "notin" : "in", key: name, values };
     },
   );
   return and(...terms);

@@ -22,7 +22,6 @@ const isWithin = (domain: string, ...parents: string[]) =>
 /** Whether a node label is reserved for administrators, so that a kubelet may not set it. */
 export function isReservedNodeLabel(label: string): boolean {
   const domain = label.includes("/") ? label.slice(0, label.indexOf("/")) : "";
-  if (isWithin(domain, "node-restriction.kubernetes.io")) return true;
   if (!isWithin(domain, "kubernetes.io", "k8s.io")) return false;
   return (
     !kubeletLabels.has(label) && !isWithin(domain, "kubelet.kubernetes.io", "node.kubernetes.io")

@@ -167,7 +167,6 @@ class LabelParser {
   readonly #tokens: { text: string; word: boolean }[] = [];
   #at = 0;
   constructor(text: string) {
-    TOKEN.lastIndex = 0;
     for (let m = TOKEN.exec(text); m; m = TOKEN.exec(text))
       this.#tokens.push({ text: m[0].trim(), word: m[2] !== undefined });
   }
@@ -206,7 +205,7 @@ class LabelParser {
 
   #requirement(): Requirement {
     let key = this.#next();
-    const negated = !key.word && key.text === "!";
+    const negated = key.text === "!";
     if (negated) key = this.#next();
     if (!key.word) throw new SelectorError(`found '${key.text}', expected: identifier`);
     const t = this.#peek();
@@ -250,14 +249,14 @@ class LabelParser {
   }
 }
 
+const byKey = (a: Requirement, b: Requirement): number =>
+  a.key < b.key ? -1 : a.key > b.key ? 1 : 0;
+
 /** Reads `app=web,tier in (a,b),!canary`. Throws a SelectorError. */
 export function parseLabelSelector(text: string): LabelSelector {
   const requirements = new LabelParser(text).parse();
   checkTerms(requirements.length);
-  if (requirements.length === 0) return everything;
-  return new LabelSelector(
-    requirements.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)),
-  );
+  return new LabelSelector(requirements.sort(byKey));
 }
 
 /**
@@ -266,7 +265,6 @@ export function parseLabelSelector(text: string): LabelSelector {
  */
 export function selectorFromSet(labels: Labels): LabelSelector {
   const keys = Object.keys(labels ?? {}).sort();
-  if (keys.length === 0) return everything;
   return new LabelSelector(keys.map((key) => ({ key, operator: "=", values: [labels![key]!] })));
 }
 
@@ -304,7 +302,7 @@ export function labelSelectorAsSelector(
     list.push(requirement(e.key, operator, [...(e.values ?? [])]));
   }
   if (list.length === 0) return everything;
-  return new LabelSelector(list.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)));
+  return new LabelSelector(list.sort(byKey));
 }
 
 /**

@@ -92,19 +92,13 @@ export function parseSelection(
   const labelSource = versions?.convertByWebhook ? served : stored;
   if (label && !label.isEverything)
     matchers.push((e) => label.matches(labelSource(e).metadata.labels));
-  if (onlyName !== undefined) matchers.push((e) => e.object.metadata.name === onlyName);
+  // A field selector already requires `onlyName`.
   if (field) {
     const selector = field;
     matchers.push((e) => selector.matches((name) => getter(name)!(served(e)) ?? ""));
-  }
-  const [first, second, third] = matchers;
-  const matches = !first
-    ? undefined
-    : !second
-      ? first
-      : third
-        ? (e: Entry) => first(e) && second(e) && third(e)
-        : (e: Entry) => first(e) && second(e);
+  } else if (onlyName !== undefined) matchers.push((e) => e.object.metadata.name === onlyName);
+  const [first, second] = matchers;
+  const matches = second ? (e: Entry) => first!(e) && second(e) : first;
   return {
     ...(inNamespace && resource.info.namespaced ? { namespace: inNamespace } : {}),
     ...(name === undefined ? {} : { name }),
