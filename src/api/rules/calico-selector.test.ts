@@ -105,6 +105,7 @@ test.each([
   ["has(a) '&&' has(b)", "unexpected && at the end"],
   ["a 'in' {'x'}", "expected an operator after a, found in"],
   ["'a' == 'x'", "expected a label, found a"],
+  ["a b", "expected an operator after a, found b"],
   ["all(a)", "all() takes no label"],
   ["has(a) = ", 'unexpected characters in selector: "="'],
 ])("%s is rejected: %s", (text, message) => {
@@ -182,4 +183,9 @@ test("a LabelSelector converts to an expression with the same meaning", () => {
     "(p.a == 'x' && p.b in {'x', 'y'} && p.c != 'x' && has(p.d) && !(has(p.e)))",
   );
   expect(format(fromLabelSelector({}))).toBe("all()");
+});
+
+test("different labels have different index keys", () => {
+  const keys = [labelIndexKey("a", "x"), labelIndexKey("a", "y"), labelIndexKey("b", "x")];
+  expect(new Set(keys).size).toBe(3);
 });

@@ -57,3 +57,7 @@ test("a selector is compiled once, however many objects it is asked about", () =
   const selector = { matchLabels: { app: "web" } };
   expect(selectorOf(selector)).toBe(selectorOf(selector));
 });
+
+test("a value of the wrong shape is an error, and no selector that matches nothing", () => {
+  expect(() => selectorOf({ matchExpressions: [null as never] })).toThrow(TypeError);
+});

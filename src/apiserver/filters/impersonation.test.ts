@@ -67,3 +67,10 @@ test("the requester is authorized for the request, and stays known as the impers
   expect(impersonators.get(user)).toBe("bob");
   expect(logImpersonatedUser).toHaveBeenCalledWith(user, "impersonate:user-info");
 });
+
+test("a user's name is enough, and an empty one asks for nothing", () => {
+  const parse = (name: string): unknown =>
+    parseImpersonationHeaders(requestOf("GET /api", { "impersonate-user": name }));
+  expect(parse("carol")).toStrictEqual({ name: "carol", groups: [] });
+  expect(parse("")).toBeUndefined();
+});

@@ -8,6 +8,8 @@ import {
   findMatching,
   matchesSelection,
   parseSelection,
+  parseSelector,
+  rangeOf,
   restrictToShard,
   type Selection,
   scopeOf,
@@ -125,6 +127,10 @@ test("a read waits only for the namespace or the object that it selects", () => 
   expect(scope({ name: "web" })).toStrictEqual({});
   expect(scope({ fields: "metadata.namespace=a" })).toStrictEqual({ namespace: "a" });
   expect(scope({ namespace: "a", name: "web" })).toStrictEqual({ key: "a/web" });
+  expect(rangeOf(resourceOf(), select({ namespace: "a", name: "web" }))).toEqual({
+    from: "a/web",
+    end: "a/web\0",
+  });
 });
 
 test("a cluster-scoped object is found by its name, and has an empty namespace", () => {
@@ -135,6 +141,7 @@ test("a cluster-scoped object is found by its name, and has an empty namespace",
   expect(scopeOf(resource, select({ name: "n1" }, resource))).toEqual({ key: "n1" });
   expect(found({ fields: "metadata.name=n1,metadata.namespace=" }, resource)).toBe("n1");
   expect(found({ fields: "metadata.namespace=a" }, resource)).toBe("");
+  expect(found({ namespace: "a" }, resource)).toBe("n1 n10");
 });
 
 test("index terms are ordered by name, declared fields, labels and other fields", () => {
@@ -187,4 +194,16 @@ test("a selector sees the labels that a conversion webhook sets", () => {
     strategy: { versions: { convertLocally, convertByWebhook() {} } },
   });
   expect(found({ labels: "node=n2" }, resource)).toBe("a/web");
+});
+
+test("another version of a built-in kind is selected by the fields of the stored object", () => {
+  const conversion = { fromStored: ({ metadata }: Widget): Widget => ({ metadata }) };
+  expect(found({ fields: "node=n2" }, resourceOf({ strategy: { conversion } }))).toBe("a/web");
+});
+
+test("a failure of the parser itself is not blamed on the client", () => {
+  const broken = (): never => {
+    throw new RangeError("broken");
+  };
+  expect(() => parseSelector(broken, "a")).toThrow(RangeError);
 });

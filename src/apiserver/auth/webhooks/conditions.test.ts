@@ -65,3 +65,10 @@ test.each([
   expect(compile).toThrow(`webhook.matchConditions[0].expression: Invalid value: "${expression}"`);
   expect(compile).toThrow(why);
 });
+
+test("a match condition reads the absent values of a field requirement as an empty list", () => {
+  const expression = "request.resourceAttributes.fieldSelector.requirements[0].values == []";
+  const fieldSelector = { requirements: [{ key: "a", operator: "Exists" }] };
+  const matcher = compileMatchConditions([{ expression }], "webhook");
+  expect(matcher({ resourceAttributes: { fieldSelector } })).toBe(true);
+});
