@@ -207,3 +207,12 @@ test("a failure of the parser itself is not blamed on the client", () => {
   };
   expect(() => parseSelector(broken, "a")).toThrow(RangeError);
 });
+
+test("an object whose selected field cannot be read does not stop the cache", () => {
+  const storageKind = { fields: { node: (w: Widget) => String(w.node) }, indexes: [] };
+  const resource = resourceOf({ storageKind });
+  expect(found({ fields: "node=n2" }, resource)).toBe("a/web");
+  const odd = { metadata: { namespace: "c", name: "odd" }, node: { toString: 1 } };
+  resource.watchCache.apply("c/odd", widgets.length + 1, odd, 0);
+  expect(found({ fields: "node!=n2" }, resource)).toBe("a/db b/idle b/web c/odd");
+});

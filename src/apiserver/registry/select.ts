@@ -40,6 +40,19 @@ const metadataFields: Readonly<Record<string, Getter>> = {
   "metadata.namespace": (o) => o.metadata.namespace,
 };
 
+/**
+ * A field that cannot be read counts as absent, such as a custom resource's that another version
+ * stored with another type. Indexes and watches read fields while the cache applies a change, so an
+ * error would stop the cache at that object.
+ */
+function readField(getter: Getter, object: KubeObject): string {
+  try {
+    return getter(object) ?? "";
+  } catch {
+    return "";
+  }
+}
+
 /** The error for a kind without selectable fields of its own. */
 export const unknownFieldSelectorError = (name: string) =>
   badRequest(
@@ -95,19 +108,15 @@ export function parseSelection(
   // A field selector already requires `onlyName`.
   if (field) {
     const selector = field;
-    matchers.push((e) => selector.matches((name) => getter(name)!(served(e)) ?? ""));
+    matchers.push((e) => selector.matches((name) => readField(getter(name)!, served(e))));
   } else if (onlyName !== undefined) matchers.push((e) => e.object.metadata.name === onlyName);
   const [first, second] = matchers;
   const matches = second ? (e: Entry) => first!(e) && second(e) : first;
   return {
     ...(inNamespace && resource.info.namespaced ? { namespace: inNamespace } : {}),
     ...(name === undefined ? {} : { name }),
-    indexTerms: indexTermsOf(
-      resource,
-      name,
-      field,
-      label,
-      (name, entry) => getter(name)!(served(entry)) ?? "",
+    indexTerms: indexTermsOf(resource, name, field, label, (name, entry) =>
+      readField(getter(name)!, served(entry)),
     ),
     ...(matches ? { matches } : {}),
   };
