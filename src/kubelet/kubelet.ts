@@ -284,10 +284,8 @@ export class Kubelet implements Component {
       pressureConditions: () => this.#housekeeping?.eviction.conditions ?? [],
       devices: () => this.#plugins.devices.resources(),
       volumesInUse: () => volumesInUse(o.rootDir),
-      notReadyReasons: () => [
-        ...(this.#runtimeError ? [`PLEG is not healthy: ${this.#runtimeError}`] : []),
-        ...(this.#shutdown?.notReadyReasons ?? []),
-      ],
+      plegError: () => this.#runtimeError,
+      notReadyReasons: () => this.#shutdown?.notReadyReasons ?? [],
     });
     this.#node = node;
     const manager = new PodManager({

@@ -31,12 +31,14 @@ const cri = {
 
 let api: KubeletTestApi;
 let agent: NodeAgent;
+let plegError: string | undefined;
 let address: string;
 let clock: SimulatedClock;
 beforeEach(async () => {
   address = "10.0.0.1";
   clock = new SimulatedClock();
   api = new KubeletTestApi();
+  plegError = undefined;
   agent = new NodeAgent({
     transport: api,
     cri,
@@ -59,6 +61,7 @@ beforeEach(async () => {
     pressureConditions: () => [],
     devices: () => ({ capacity: {}, allocatable: {} }),
     volumesInUse: async () => [],
+    plegError: () => plegError,
     notReadyReasons: () => [],
     clock,
   });
@@ -119,6 +122,21 @@ test("a node stays ready while its runtime is slow, for half a minute", async ()
   await eventually(() =>
     expect(agent.notReadyReasons).toEqual([expect.stringContaining("container runtime is down")]),
   );
+});
+
+test("a runtime that is down is the only reason, although its pods cannot be listed either", async () => {
+  const message = async () => {
+    // The first call may join an update that is under way.
+    await agent.update();
+    await agent.update();
+    return (await conditions()).find(({ type }) => type === "Ready")?.message;
+  };
+  plegError = "refused";
+  expect(await message()).toBe("PLEG is not healthy: refused");
+  using _status = spyOn(cri.runtime, "status").mockImplementation(() =>
+    Promise.reject(new RpcError(Code.Unavailable, "refused")),
+  );
+  expect(await message()).toMatch(/^container runtime is down: [^,]*refused$/);
 });
 
 test("the Node follows the machine's address", async () => {

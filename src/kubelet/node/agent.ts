@@ -56,6 +56,8 @@ export interface NodeAgentOptions {
   pressureConditions(): readonly coreV1.NodeConditionType[];
   /** Volumes that must not be detached. */
   volumesInUse(): Promise<readonly string[]>;
+  /** Why the runtime's pods cannot be listed. */
+  plegError?(): string | undefined;
   /** Further reasons why the node is not ready. */
   notReadyReasons(): string[];
   clock: Clock;
@@ -97,7 +99,17 @@ export class NodeAgent {
    * The reasons why the node is not ready. Empty once it is ready and the API server knows that.
    */
   get notReadyReasons(): string[] {
-    return this.#ready ? [] : [...this.#runtime.problems, ...this.#o.notReadyReasons()];
+    return this.#ready ? [] : this.#currentProblems();
+  }
+
+  #currentProblems(): string[] {
+    // A runtime that is down fails every call, which needs no second report.
+    const plegError = this.#runtime.isDown ? undefined : this.#o.plegError?.();
+    return [
+      ...this.#runtime.problems,
+      ...(plegError ? [`PLEG is not healthy: ${plegError}`] : []),
+      ...this.#o.notReadyReasons(),
+    ];
   }
 
   get leaseProblem(): string | undefined {
@@ -238,7 +250,7 @@ export class NodeAgent {
       features: this.#runtime.features,
       images: this.#runtime.images,
       volumesInUse: this.#volumesInUse,
-      notReadyReasons: [...this.#runtime.problems, ...this.#o.notReadyReasons()],
+      notReadyReasons: this.#currentProblems(),
       pressureConditions: this.#o.pressureConditions(),
       now: this.#o.clock.now(),
     };

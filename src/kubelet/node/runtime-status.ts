@@ -14,6 +14,7 @@ const MAX_STATUS_AGE = 30_000;
 const TIMEOUT = 5000;
 const MAX_IMAGE_NAMES = 5;
 const NETWORK_NOT_READY = "container runtime network not ready";
+const RUNTIME_DOWN = "container runtime is down";
 
 /**
  * The CRI's required conditions, with the message for each. Others, such as
@@ -60,6 +61,11 @@ export class RuntimeStatus {
     return this.problems.find((problem) => !problem.startsWith(NETWORK_NOT_READY));
   }
 
+  /** Whether the last request for its status failed. */
+  get isDown(): boolean {
+    return this.problems.some((problem) => problem.startsWith(RUNTIME_DOWN));
+  }
+
   async check(): Promise<void> {
     const { runtime } = this.#cri;
     try {
@@ -87,7 +93,7 @@ export class RuntimeStatus {
     } catch (error) {
       const isRecent = this.#clock.elapsed() - this.#lastResponse < MAX_STATUS_AGE;
       if (isDeadlineExceeded(error) && isRecent) return;
-      this.problems = [`container runtime is down: ${formatRpcError(error)}`];
+      this.problems = [`${RUNTIME_DOWN}: ${formatRpcError(error)}`];
     }
   }
 
