@@ -1,6 +1,8 @@
 // Assigns a numeric ID to each topology domain, such as a zone, and maps each node's row in the
 // node table to its domain ID.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { labelOf } from "../api/rules/selectors.ts";
 import type { Cache } from "./cache.ts";
 import type { TopologyScope } from "./pod-counts.ts";
 
@@ -39,7 +41,7 @@ export class Domains {
       const domainOf = new Int32Array(this.#cache.columns.rows).fill(-1);
       const ids = new Map<string, number>();
       for (const { row, node } of this.#cache.nodes()) {
-        const value = node?.metadata.labels?.[topologyKey];
+        const value = labelOf(node?.metadata.labels, topologyKey);
         if (value === undefined) continue;
         const id = ids.get(value) ?? ids.size;
         ids.set(value, id);

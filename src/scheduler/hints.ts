@@ -9,6 +9,7 @@ import { matchesNodeSelectorAndAffinity } from "../api/rules/node-affinity.ts";
 import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import { effectiveRequests, podRequests, resourceAmount } from "../api/rules/resources.ts";
+import { labelOf } from "../api/rules/selectors.ts";
 import { findUntoleratedTaint, toleratesUnschedulable } from "../api/rules/taints.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
 import { affinityTerms, termMayMatch } from "./affinity-terms.ts";
@@ -96,7 +97,7 @@ function topologySpreadHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
   if (constraints.length === 0) return event.resource === "node" || event.resource === "pod";
   if (event.resource === "node") {
     const hasTopologyKeys = (node: coreV1.Node) =>
-      constraints.every((c) => node.metadata.labels?.[c.topologyKey] !== undefined);
+      constraints.every((c) => labelOf(node.metadata.labels, c.topologyKey) !== undefined);
     return (
       event.change !== "allocatable" &&
       (hasTopologyKeys(event.node) || ("before" in event && hasTopologyKeys(event.before)))

@@ -259,6 +259,14 @@ describe("PodTopologySpread", () => {
     expect(await c.bound("third")).toBe("c1");
   });
 
+  test("finds the topology key constructor only on a node that has this label", async () => {
+    await using c = await cluster(...zones());
+    await c.create(web("p", spread({ topologyKey: "constructor" })));
+    await c.refused("p");
+    await c.api.create(nodes, node("c1", { labels: { constructor: "c" } }));
+    expect(await c.bound("p")).toBe("c1");
+  });
+
   test("preempts pods whose absence makes the skew small enough", async () => {
     await using c = await cluster(
       node("a1", { labels: { zone: "a" } }),

@@ -12,6 +12,7 @@ import {
   matchesNodeSelectorAndAffinity,
   requiredAffinityCacheKey,
 } from "../api/rules/node-affinity.ts";
+import { labelOf } from "../api/rules/selectors.ts";
 import { findUntoleratedTaint } from "../api/rules/taints.ts";
 import { type BatchTerm, newBatchTerm } from "./batch-terms.ts";
 import type { Domains } from "./domains.ts";
@@ -39,7 +40,7 @@ function scopeOf(
     c.topologyKey,
     JSON.stringify([keys, affinity, tolerations]),
     (node) =>
-      keys.every((key) => node.metadata.labels?.[key] !== undefined) &&
+      keys.every((key) => labelOf(node.metadata.labels, key) !== undefined) &&
       (affinity === undefined || matchesNodeSelectorAndAffinity(pod.spec, node)) &&
       (tolerations === undefined || !findUntoleratedTaint(node.spec?.taints ?? [], tolerations)),
   );
