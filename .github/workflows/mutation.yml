@@ -16,6 +16,8 @@ jobs:
         area:
           - ""
           - auth
+          - authorization
+          - selectors
           - storage
           - log
           - garbage
