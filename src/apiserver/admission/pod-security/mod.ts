@@ -256,10 +256,9 @@ export const podSecurity: AdmissionPluginFactory = (
   { PodSecurity: config },
 ) => {
   const { usernames = [], namespaces = [], runtimeClasses = [] } = config?.exemptions ?? {};
-  const labels = Object.entries(config?.defaults ?? {}).map(([mode, value]) => [
-    PREFIX + mode,
-    value,
-  ]);
+  // Unlike a namespace's label, the default for enforce is not also that for warn.
+  const defaults = { warn: "privileged", ...config?.defaults };
+  const labels = Object.entries(defaults).map(([mode, value]) => [PREFIX + mode, value]);
   const source: PluginContext = {
     get,
     list,
