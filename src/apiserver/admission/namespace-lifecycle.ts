@@ -11,11 +11,9 @@ const immortalNamespaces = new Set(["default", "kube-system", "kube-public"]);
 export const namespaceLifecycle: AdmissionPluginFactory = (source) => ({
   async admit({ operation, kind, object }) {
     const name = object.metadata.name ?? "";
-    if (kind.group === "" && kind.kind === "Namespace") {
-      if (operation === "delete" && immortalNamespaces.has(name))
-        throw forbidden({ resource: "namespaces" }, name, "this namespace may not be deleted");
-      return;
-    }
+    const isNamespace = kind.group === "" && kind.kind === "Namespace";
+    if (isNamespace && operation === "delete" && immortalNamespaces.has(name))
+      throw forbidden({ resource: "namespaces" }, name, "this namespace may not be deleted");
     if (operation !== "create" || !kind.namespaced) return;
     // Reviews are exempt, because they are never stored.
     if (kind.kind === "LocalSubjectAccessReview") return;

@@ -36,7 +36,7 @@ export const matchCriteriaOf = (
   objects: labelSelectorAsSelector(objectSelector),
   excluded: excludeResourceRules,
   isExact: matchPolicy === "Exact",
-  ...(rules && { rules }),
+  rules,
 });
 
 /** The API version in which the request matches, or undefined if it does not match. */

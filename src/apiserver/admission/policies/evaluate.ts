@@ -201,7 +201,7 @@ function failures(policy: Policy, request: Variables): Failure[] {
             ? messageResult.value.trim()
             : "";
         const isValidMessage =
-          text !== "" && Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
+          Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
         const why =
           (isValidMessage && text) ||
           validation.message?.trim() ||
