@@ -207,6 +207,42 @@ export const areas: Readonly<Record<string, Area>> = {
     files: ["src/kubelet/pod/status-manager.ts", "src/pod/status-patch.ts", "src/pod/status.ts"],
     tests: ["src/kubelet/pod/status-manager", "src/pod/"],
   },
+  admission: {
+    files: [
+      "src/apiserver/admission/chain.ts",
+      "src/apiserver/admission/model/matching.ts",
+      "src/apiserver/admission/namespace-lifecycle.ts",
+      "src/apiserver/admission/pod-security/baseline.ts",
+      "src/apiserver/admission/pod-security/checks.ts",
+      "src/apiserver/admission/pod-security/mod.ts",
+      "src/apiserver/admission/pod-security/restricted.ts",
+      "src/apiserver/admission/pod-security/standards.ts",
+      "src/apiserver/admission/policies/bound.ts",
+      "src/apiserver/admission/policies/evaluate.ts",
+      "src/apiserver/admission/policies/mod.ts",
+      "src/apiserver/admission/policies/params.ts",
+      "src/apiserver/admission/quota/charge.ts",
+      "src/apiserver/admission/quota/mod.ts",
+      "src/apiserver/admission/service-account.ts",
+      "src/apiserver/admission/webhooks/hooks.ts",
+      "src/apiserver/admission/webhooks/mod.ts",
+      "src/apiserver/admission/webhooks/response.ts",
+      "src/apiserver/admission/webhooks/validate.ts",
+    ],
+    // The others start a server, which makes a mutant cost ten times as much.
+    tests: [
+      "src/apiserver/admission/chain",
+      "src/apiserver/admission/model/matching",
+      "src/apiserver/admission/namespace-lifecycle",
+      "src/apiserver/admission/pod-security/checks",
+      "src/apiserver/admission/pod-security/mod",
+      "src/apiserver/admission/policies/evaluate",
+      "src/apiserver/admission/quota/mod",
+      "src/apiserver/admission/service-account-phases",
+      "src/apiserver/admission/webhooks/mod",
+      "src/apiserver/admission/webhooks/response",
+    ],
+  },
 };
 
 /**
