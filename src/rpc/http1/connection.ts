@@ -134,6 +134,11 @@ export class Http1Connection implements ExchangeOwner {
     return this.#exchange ? 1 : 0;
   }
 
+  /** With TLS, every close waits for the peer. */
+  get needsHalfClose(): boolean {
+    return this.#scheme === "http" && this.#body !== undefined && !this.#inputEnded;
+  }
+
   get backlog(): number {
     return this.output.length + this.#queued;
   }

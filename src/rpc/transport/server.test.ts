@@ -1,7 +1,7 @@
 import { expect, setSystemTime, test } from "bun:test";
 import { once } from "node:events";
 import { createSecureServer } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect as connectTcp } from "node:net";
 import { connect } from "node:tls";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { testPki } from "../../testing/certificates.ts";
@@ -74,6 +74,38 @@ test.each([...httpVersions])(
     }
   },
 );
+
+test.each([
+  ["content-length: 99999999\r\n\r\n"],
+  ["transfer-encoding: chunked\r\nconnection: close\r\n\r\nfffffff\r\n"],
+])("an early response does not reset a client that is still sending: %j", async (framing) => {
+  const refuse = (exchange: Exchange) => {
+    exchange.sendHeaders([":status", "413"], true);
+    return { headers() {}, data() {}, failed() {} };
+  };
+  const listener = await listen(
+    { host: "127.0.0.1", port: 0 },
+    { request: refuse, request1: refuse, limits: { lingerTimeout: 3_600_000 } },
+  );
+  const { port } = listener.address as { port: number };
+  const socket = connectTcp({ host: "127.0.0.1", port, allowHalfOpen: true });
+  try {
+    let response = "";
+    socket.on("data", (chunk) => (response += chunk));
+    socket.write(`POST / HTTP/1.1\r\nhost: localhost\r\n${framing}`);
+    await once(socket, "end");
+    expect(response).toStartWith("HTTP/1.1 413 ");
+    // This is more than the kernel buffers, so the server must read it.
+    socket.end(Buffer.alloc(32 * 1024 * 1024));
+    expect(await once(socket, "close")).toEqual([false]);
+    expect(socket.writableFinished).toBe(true);
+    // This would hang if the server kept its side open.
+    await listener.close(3_600_000);
+  } finally {
+    socket.destroy();
+    await listener.close();
+  }
+});
 
 test("TLS handshakes are served in their order, and an open connection is served meanwhile", async () => {
   const answer = (exchange: Exchange) => {

@@ -35,6 +35,11 @@ export interface Protocol {
    * way.
    */
   readonly needsReset?: boolean;
+  /**
+   * The peer may still be sending. A closed socket would answer with a reset, and the peer could
+   * lose the response (RFC 9112, section 9.6).
+   */
+  readonly needsHalfClose?: boolean;
   receive(chunk: Uint8Array): void;
   markWritten(bytes: number): void;
   /** The socket has closed. */
@@ -56,9 +61,14 @@ export interface Protocol {
   readonly progress: number;
 }
 
+interface SessionSocket extends Socket<unknown> {
+  /** Sends FIN, and goes on reading. Only Bun has it: on Deno, `end` does this. */
+  shutdown?(): void;
+}
+
 export class Session<P extends Protocol = Protocol> {
   readonly connection: P;
-  readonly #socket: Socket<unknown>;
+  readonly #socket: SessionSocket;
   #scheduled = false;
   #blocked = false;
   #closed = false;
@@ -176,6 +186,11 @@ export class Session<P extends Protocol = Protocol> {
       }
     }
     if (connection.needsReset) this.#socket.terminate();
-    else if (connection.ended) this.#socket.end();
+    else if (connection.ended) this.#end();
+  }
+
+  #end(): void {
+    if (this.connection.needsHalfClose && this.#socket.shutdown) this.#socket.shutdown();
+    else this.#socket.end();
   }
 }
