@@ -379,11 +379,18 @@ test("the rest of a request body is discarded after the response, up to a limit"
   ok(long.requests[0]!);
   expect(long.sent).toContain("connection: close");
   expect(long.connection.ended).toBe(true);
-  const chunks = open();
-  await chunks.receive(`${POST}Transfer-Encoding: chunked\r\n\r\n`);
-  ok(chunks.requests[0]!);
-  for (let i = 0; i < 5; i++) await chunks.receive(`10000\r\n${"x".repeat(65_536)}\r\n`);
-  expect(chunks.connection.ended).toBe(true);
+});
+
+test("a response that begins before the end of a chunked request announces the close", async () => {
+  const c = open();
+  const unfinished = `${POST}Transfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n`;
+  await c.receive(`${unfinished}0\r\n\r\n`);
+  ok(c.requests[0]!);
+  expect(c.sent).toBe(OK);
+  await c.receive(unfinished);
+  ok(c.requests[1]!);
+  expect(c.sent).toContain("connection: close");
+  expect(c.connection.ended).toBe(true);
 });
 
 test("a body is read only as fast as it is used", async () => {
@@ -480,7 +487,9 @@ test("an aborted response does not look complete, and nothing is appended to it"
   exchange.sendData(Buffer.from("part"));
   await c.receive("no size\r\n");
   exchange.end();
-  expect(c.sent).toBe("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n4\r\npart\r\n");
+  expect(c.sent).toBe(
+    "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\nconnection: close\r\n\r\n4\r\npart\r\n",
+  );
   const reset = open();
   await reset.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   reset.requests[0]!.exchange.sendHeaders([":status", "200"]);

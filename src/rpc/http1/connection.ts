@@ -67,8 +67,6 @@ export class Http1Connection implements ExchangeOwner {
   readonly #input = new Input();
   #exchange: Http1Exchange | undefined;
   #body: BodyReader | undefined;
-  /** How many more bytes of an unwanted body may be discarded. */
-  #discardBudget = 0;
   #unread = 0;
   #paused = false;
   /** The client has half-closed the connection. */
@@ -205,7 +203,10 @@ export class Http1Connection implements ExchangeOwner {
   }
 
   get reusable(): boolean {
-    return !this.draining && (this.#body?.remaining ?? 0) <= MAX_DISCARD;
+    // The rest of a chunked body may be of any length. If the response promised reuse and the body
+    // then proved too long, closing would lose the client's next request.
+    const remaining = this.#body ? (this.#body.remaining ?? Number.POSITIVE_INFINITY) : 0;
+    return !this.draining && remaining <= MAX_DISCARD;
   }
 
   completeResponse(exchange: Http1Exchange, keepAlive: boolean): void {
@@ -213,7 +214,6 @@ export class Http1Connection implements ExchangeOwner {
     this.#exchange = undefined;
     this.#unread = 0;
     if (!keepAlive || this.draining) return this.finish();
-    this.#discardBudget = MAX_DISCARD;
     this.#pause(false);
     this.#resumeLater();
   }
@@ -320,11 +320,7 @@ export class Http1Connection implements ExchangeOwner {
     if (!part) return false;
     if (body.done) this.#body = undefined;
     const exchange = this.#exchange;
-    if (!exchange) {
-      this.#discardBudget -= part.length;
-      if (this.#discardBudget < 0) this.finish();
-      return true;
-    }
+    if (!exchange) return true;
     this.#unread += part.length;
     if (this.#unread > MAX_UNREAD) this.#pause(true);
     exchange.listener?.data(part, body.done);

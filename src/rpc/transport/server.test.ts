@@ -77,7 +77,7 @@ test.each([...httpVersions])(
 
 test.each([
   ["content-length: 99999999\r\n\r\n"],
-  ["transfer-encoding: chunked\r\nconnection: close\r\n\r\nfffffff\r\n"],
+  ["transfer-encoding: chunked\r\n\r\nfffffff\r\n"],
 ])("an early response does not reset a client that is still sending: %j", async (framing) => {
   const refuse = (exchange: Exchange) => {
     exchange.sendHeaders([":status", "413"], true);
