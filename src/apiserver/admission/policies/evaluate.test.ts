@@ -156,6 +156,21 @@ describe("failurePolicy", () => {
     expect(await under("Ignore")).toBeUndefined();
   });
 
+  test("only warns of costly audit annotations if the binding says Warn", async () => {
+    const auditAnnotations = costly.map((e, i) => ({
+      key: `k${i}`,
+      valueExpression: `string(${e})`,
+    }));
+    const cluster = clusterOf(
+      { validations: [], auditAnnotations },
+      { validationActions: ["Warn"] },
+    );
+    expect(await denial(cluster, secretIn(cluster, big))).toBeUndefined();
+    expect(checksCounted(cluster)).toEqual([
+      '{enforcement_action="warn",error_type="out_of_budget",policy="p",policy_binding="b"} 1',
+    ]);
+  });
+
   test("does not ignore a failed validation", async () => {
     expect(await denial(clusterOf({ failurePolicy: "Ignore" }))).toBe("no");
   });

@@ -156,7 +156,19 @@ function evaluatePolicy(policy: Policy, request: Variables): PolicyResult {
       annotations: [],
       annotationErrors: [],
     };
-  return { failures: failures(policy, request), ...annotationsOf(policy, request) };
+  const failed = failures(policy, request);
+  try {
+    return { failures: failed, ...annotationsOf(policy, request) };
+  } catch (error) {
+    // Unlike one annotation's error, this denies a request only if the binding says Deny.
+    return { failures: [...failed, budgetFailure(error)], annotations: [], annotationErrors: [] };
+  }
+}
+
+/** Throws any other error again. */
+function budgetFailure(error: unknown): Failure {
+  if (!(error instanceof OutOfBudget)) throw error;
+  return { message: error.message, index: 0, errorType: "out_of_budget" };
 }
 
 function annotationsOf(policy: Policy, request: Variables): Omit<PolicyResult, "failures"> {
@@ -165,16 +177,11 @@ function annotationsOf(policy: Policy, request: Variables): Omit<PolicyResult, "
   if (policy.annotations.length === 0) return { annotations, annotationErrors };
   const budget = new CostBudget(POLICY_BUDGET);
   const variables = withPolicyVariables(policy, request, budget);
-  try {
-    for (const { key, value } of policy.annotations) {
-      const result = budget.evaluate(value, variables);
-      if ("error" in result) annotationErrors.push(result.error);
-      else if (typeof result.value === "string" && result.value.trim())
-        annotations.push([key, shortened(result.value.trim())]);
-    }
-  } catch (error) {
-    if (!(error instanceof OutOfBudget)) throw error;
-    annotationErrors.push(error.message);
+  for (const { key, value } of policy.annotations) {
+    const result = budget.evaluate(value, variables);
+    if ("error" in result) annotationErrors.push(result.error);
+    else if (typeof result.value === "string" && result.value.trim())
+      annotations.push([key, shortened(result.value.trim())]);
   }
   return {
     annotations,
@@ -214,8 +221,7 @@ function failures(policy: Policy, request: Variables): Failure[] {
       }
     }
   } catch (error) {
-    if (!(error instanceof OutOfBudget)) throw error;
-    return [{ message: error.message, index: 0, errorType: "out_of_budget" }];
+    return [budgetFailure(error)];
   }
   return found;
 }
