@@ -15,6 +15,7 @@ jobs:
       matrix:
         area:
           - ""
+          - admission
           - auth
           - authorization
           - selectors
