@@ -1,21 +1,36 @@
 // @integration
 import { expect, test } from "bun:test";
 import { decodeJson } from "../../src/api/codec/json.ts";
+import { dropDisabled, fieldName } from "../../src/api/features/fields.ts";
+import { gatesIn } from "../../src/api/features/table.ts";
 import { resourceKinds } from "../../src/api/kinds/mod.ts";
+import type { KubeObject } from "../../src/api/object.ts";
 import { docOf } from "../../src/api/openapi/docs.ts";
 import { definitionBuilder } from "../../src/api/openapi/schemas.ts";
-import { type FieldSchema, type MessageSchema, schemaForVersion } from "../../src/api/schema.ts";
+import {
+  allMessages,
+  type FieldSchema,
+  type MessageSchema,
+  schemaForVersion,
+} from "../../src/api/schema.ts";
+import { validate } from "../../src/api/validation/mod.ts";
+import { existsIn, kubernetesVersions } from "../../src/api/version.ts";
 import { rounds, seed, seeded } from "../../src/testing/seed.ts";
 import { findDefaults } from "./defaults.ts";
 import { WRITTEN_UPDATE_RULE } from "./describe.ts";
+import { AllGatesExcept, gatedValues, independentFields } from "./gates.ts";
 import { findImmutable } from "./immutability.ts";
-import { alternatives, gatesFor, isObject, keyOf, wrap } from "./samples.ts";
+import { alternatives, gatesFor, isObject, keyOf, objectWith, placesIn, wrap } from "./samples.ts";
 
 type Json = Record<string, unknown>;
 
 const TIMEOUT = 120_000;
 const defaults = findDefaults(resourceKinds);
-const textOf = (key: string): string => docOf(key) ?? "";
+/** A gate's default must not pass for the field's. */
+const withoutGateDefaults = (text: string): string =>
+  text.replace(/ \((since [\d.]+, )?(on|off) by default[^)]*\)/g, "");
+const textOf = (key: string): string => withoutGateDefaults(docOf(key) ?? "");
+const fullText = (key: string): string => docOf(`k8s.io.api.${key}`)!;
 const core = (key: string): string => textOf(`k8s.io.api.core.v1.${key}`);
 
 test("the description of every defaulted field states its default", () => {
@@ -92,7 +107,7 @@ test(
             if (!isSet || checked.has(key)) continue;
             checked.add(key);
             const properties = build(message).properties as Record<string, Json>;
-            if (!/default/i.test(`${properties[field.json]!.description}`))
+            if (!/default/i.test(withoutGateDefaults(`${properties[field.json]!.description}`)))
               problems.add(`${key} states no default`);
           }
         }
@@ -153,6 +168,124 @@ test("generated sentences follow the comment", () => {
   expect(textOf("k8s.io.api.storage.v1.StorageClass.reclaimPolicy")).toEndWith(
     'Allowed values: Delete, Retain. Defaults to "Delete". Immutable.',
   );
+});
+
+test("a gated field names each of its gates once, unless no version can turn it off", () => {
+  const tables = kubernetesVersions.map((version) => ({ version, gates: gatesIn(version) }));
+  const wrong: string[] = [];
+  for (const message of allMessages())
+    for (const field of message.fields)
+      for (const name of field.featureGate?.split(",") ?? []) {
+        const isAlwaysOn = tables.every(({ version, gates }) => {
+          const gate = gates.get(name);
+          return (
+            !existsIn(version, field) || (gate?.enabledByDefault && (gate.locked || gate.removed))
+          );
+        });
+        const expected = isAlwaysOn || independentFields.has(fieldName(message, field)) ? 0 : 1;
+        const mentions = docOf(message.name, field.json)!.match(
+          new RegExp(`(gates?|and) ${name}\\b`, "g"),
+        );
+        if ((mentions?.length ?? 0) !== expected)
+          wrong.push(`${fieldName(message, field)}: ${name}`);
+      }
+  expect(wrong).toEqual([]);
+});
+
+const DROPPED = "Otherwise, the API server silently drops the field when it is first set.";
+
+test.each([
+  ["core.v1.PodSpec.resources", `gate PodLevelResources (off by default before 1.34). ${DROPPED}`],
+  ["core.v1.EmptyDirVolumeSource.mode", DROPPED],
+  ["core.v1.PodSpec.hostUsers", `gate UserNamespacesSupport (on by default). ${DROPPED}`],
+  ["core.v1.VolumeMount.bindMountOptions", `${DROPPED} kubun does not implement this feature.`],
+  ["core.v1.PersistentVolumeClaimSpec.volumeAttributesClassName", DROPPED],
+  ["resource.v1beta1.BasicDevice.taints", DROPPED],
+  ["resource.v1beta1.DeviceRequest.adminAccess", DROPPED],
+  [
+    "core.v1.Toleration.operator",
+    "Gt and Lt need the feature gate TaintTolerationComparisonOperators (since 1.35, off by default).",
+  ],
+  [
+    "core.v1.ServiceSpec.trafficDistribution",
+    "gate PreferSameTrafficDistribution (off by default before 1.34).",
+  ],
+  [
+    "core.v1.PodSecurityContext.seLinuxChangePolicy",
+    "MountOption needs the feature gate SELinuxMount (off by default before 1.37).",
+  ],
+])("the description of %s ends with its feature gate", (key, end) => {
+  expect(fullText(key)).toEndWith(end);
+});
+
+test.each([
+  "core.v1.PodSpec.podNetwork",
+  "core.v1.ContainerStatus.stopSignal",
+  "resource.v1.ExactDeviceRequest.tolerations",
+])("%s is not said to be dropped, because some version keeps or refuses it", (key) => {
+  expect(fullText(key)).toContain("Needs the feature gate");
+  expect(fullText(key)).not.toContain(DROPPED);
+});
+
+test.each(Object.entries(gatedValues))(
+  "the gated values of %s are refused or reset without their gate",
+  (name, [gate, ...values]) => {
+    const { kind, path } = resourceKinds
+      .values()
+      .filter((k) => ["Pod", "Service", "StatefulSet"].includes(k.kind))
+      .flatMap((k) =>
+        placesIn(k.schema, []).flatMap((place) =>
+          place.message.jsonFields
+            .filter((field) => fieldName(place.message, field) === name)
+            .map((field) => ({ kind: k, path: [...place.path, field] })),
+        ),
+      )
+      .find((found) => found.path.every(({ json }) => json !== "initContainers"))!;
+    const outcome = (value: string, off?: string): string[] => {
+      const gates = new AllGatesExcept(off, kubernetesVersions.at(-1)!);
+      const object = { metadata: {}, ...objectWith(kind, [[path, value]]) };
+      kind.defaults?.(object, gates);
+      dropDisabled(kind.schema, gates, object);
+      if (!JSON.stringify(object).includes(`"${value}"`)) return ["reset"];
+      const errors = validate(kind, object as KubeObject, undefined, "", gates);
+      return errors.map(({ message }) => message);
+    };
+    for (const value of values) {
+      const withGate = outcome(value);
+      expect(withGate.join()).not.toContain(`Unsupported value: "${value}"`);
+      expect(outcome(value, gate).filter((message) => !withGate.includes(message))).not.toEqual([]);
+    }
+  },
+);
+
+test.each([
+  ["apps.v1.RollingUpdateStatefulSetStrategy.partition", /ordinals\.start \+ partition/],
+  ["core.v1.PodSpec.subdomain", /only if the hostname field is set/],
+  ["core.v1.PodSpec.activeDeadlineSeconds", /Not allowed in the template of a Deployment/],
+  ["core.v1.SecurityContext.allowPrivilegeEscalation", /exact string CAP_SYS_ADMIN/],
+  ["core.v1.PodSecurityContext.fsGroup", /write permission only if/],
+  ["core.v1.PodSecurityContext.fsGroupChangePolicy", /does not repair/],
+  ["core.v1.EnvVarSource.fileKeyRef", /single quotes/],
+  ["core.v1.Lifecycle.stopSignal", /os\.name/],
+  ["core.v1.ServiceSpec.externalIPs", /Deprecated since 1\.36/],
+  ["admissionregistration.v1.Validation.reason", /^(?!.*Unauthorized).*Forbidden/],
+  ["flowcontrol.v1.FlowSchemaSpec.matchingPrecedence", /From 2 to 10000/],
+  ["policy.v1.PodDisruptionBudgetSpec.maxUnavailable", /unhealthyPodEvictionPolicy.*pending/],
+])("the description of %s states the limits of its rule", (key, pattern) => {
+  expect(fullText(key)).toMatch(pattern);
+});
+
+test.each([
+  "core.v1.Container.image",
+  "core.v1.PersistentVolumeClaimSpec.accessModes",
+  "autoscaling.v1.CrossVersionObjectReference.apiVersion",
+  "autoscaling.v2.CrossVersionObjectReference.apiVersion",
+  "batch.v1.JobSpec.completions",
+  "admissionregistration.v1.ValidatingAdmissionPolicySpec.matchConstraints",
+  "admissionregistration.v1.MutatingAdmissionPolicySpec.matchConstraints",
+  "admissionregistration.v1.ValidatingAdmissionPolicyBindingSpec.validationActions",
+])("the description of %s says that validation requires it", (key) => {
+  expect(fullText(key)).toMatch(/required/i);
 });
 
 test("the TypeScript types have the same text", async () => {

@@ -1,8 +1,10 @@
 // Completes the comments of proto/ with what the API server's rules say of each field: its values,
-// its default and whether it is immutable. What depends on other fields is left to the comment.
+// its default, whether it is immutable, and its feature gates. What depends on other fields is left
+// to the comment.
 import { resourceKinds } from "../../src/api/kinds/mod.ts";
 import { allMessages, type FieldSchema, reachableMessages } from "../../src/api/schema.ts";
 import { type Default, findDefaults } from "./defaults.ts";
+import { gateSentences } from "./gates.ts";
 import { findImmutable } from "./immutability.ts";
 import { keyOf } from "./samples.ts";
 import { findValues } from "./values.ts";
@@ -72,6 +74,7 @@ export function describe(comments: Readonly<Record<string, string>>): Record<str
         comment?.includes(VALUES_PREFIX) ? undefined : valuesSentence(field, values.get(key)),
         defaultSentence(field, defaults.get(key)),
         comment?.includes(WRITTEN_UPDATE_RULE) ? undefined : immutable.get(key),
+        ...gateSentences(message, field),
       ].filter(Boolean);
       if (sentences.length > 0) descriptions[key] = sentences.join(" ");
     }

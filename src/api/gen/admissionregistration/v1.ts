@@ -81,7 +81,7 @@ export interface ValidatingAdmissionPolicyList {
 export interface ValidatingAdmissionPolicySpec {
   /** The kind of object that expressions see as params. Without it, params is null. */
   paramKind?: ParamKind;
-  /** The requests that the policy can apply to. Bindings narrow this further. */
+  /** The requests that the policy can apply to. Bindings narrow this further. Required, with at least one entry in resourceRules. */
   matchConstraints?: MatchResources;
   /** Expressions that must all be true. Required unless there are auditAnnotations. */
   validations?: Validation[];
@@ -109,7 +109,7 @@ export interface Validation {
   expression: string;
   /** One line that the client gets if the rule fails. By default, it quotes the expression. */
   message?: string;
-  /** The reason in the response: Invalid (the default), Unauthorized, Forbidden or RequestEntityTooLarge. */
+  /** The reason in the response: Invalid (the default), Forbidden or RequestEntityTooLarge. */
   reason?: metaV1.StatusReason;
   /** CEL that builds the message. If it fails or gives no single line, message is used. */
   messageExpression?: string;
@@ -159,7 +159,7 @@ export interface ValidatingAdmissionPolicyBindingSpec {
   paramRef?: ParamRef;
   /** Narrows the policy's matchConstraints. By default, everything that they match. */
   matchResources?: MatchResources;
-  /** What a violation causes: Deny, Warn or Audit. Deny and Warn exclude each other. Allowed values: Audit, Deny, Warn. */
+  /** What a violation causes: Deny, Warn or Audit. Deny and Warn exclude each other. At least one is required. Allowed values: Audit, Deny, Warn. */
   validationActions?: ValidationAction[];
 }
 
@@ -349,7 +349,7 @@ export interface MutatingAdmissionPolicyList {
 export interface MutatingAdmissionPolicySpec {
   /** The kind of object that expressions see as params. Without it, params is null. */
   paramKind?: ParamKind;
-  /** The requests that the policy can apply to. Bindings narrow this further. */
+  /** The requests that the policy can apply to. Bindings narrow this further. Required, with at least one entry in resourceRules. */
   matchConstraints?: MatchResources;
   /** Named expressions that others use as variables.NAME. Each may use the ones before it. */
   variables?: Variable[];

@@ -137,7 +137,7 @@ export interface CustomResourceDefinitionCondition {
   reason?: string;
   /** An explanation for people. */
   message?: string;
-  /** Outdated if this is lower than metadata.generation. */
+  /** Outdated if this is lower than metadata.generation. Needs the feature gate CRDObservedGenerationTracking (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   observedGeneration?: number;
 }
 
@@ -149,7 +149,7 @@ export interface CustomResourceDefinitionStatus {
   acceptedNames?: CustomResourceDefinitionNames;
   /** Every version that objects may be stored in. A version must be removed here before it can leave spec.versions. Defaults to the storage version. */
   storedVersions?: string[] | null;
-  /** The metadata.generation that this status is based on. */
+  /** The metadata.generation that this status is based on. Needs the feature gate CRDObservedGenerationTracking (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   observedGeneration?: number;
 }
 

@@ -31,7 +31,7 @@ export interface StatefulSet {
 
 /** How a StatefulSet's pods get a new template. */
 export interface StatefulSetUpdateStrategy {
-  /** RollingUpdate replaces pods from the highest ordinal down. OnDelete replaces a pod only when you delete it. Recreate needs the feature gate StatefulSetRecreateStrategy. Allowed values: OnDelete, Recreate (since 1.37), RollingUpdate. Defaults to "RollingUpdate". */
+  /** RollingUpdate replaces pods from the highest ordinal down. OnDelete replaces a pod only when you delete it. Recreate deletes all old pods before it creates new ones. Allowed values: OnDelete, Recreate (since 1.37), RollingUpdate. Defaults to "RollingUpdate". Recreate needs the feature gate StatefulSetRecreateStrategy (since 1.37, off by default before 1.38). */
   type?: StatefulSetUpdateStrategyType;
   /** Settings for type RollingUpdate. If type is omitted too, it defaults to partition 0. */
   rollingUpdate?: RollingUpdateStatefulSetStrategy;
@@ -39,9 +39,9 @@ export interface StatefulSetUpdateStrategy {
 
 /** Options for the rolling update of a StatefulSet. */
 export interface RollingUpdateStatefulSetStrategy {
-  /** Only pods with this ordinal or a higher one are updated, which allows a staged rollout. Defaults to 0. */
+  /** How many pods, counted from the lowest ordinal, keep the old template. Only pods whose ordinal is at least ordinals.start + partition are updated, which allows a staged rollout. Defaults to 0. */
   partition?: number;
-  /** How many pods can be unavailable during a rolling update: a number, or a percentage of replicas. It cannot be 0. Needs the feature gate MaxUnavailableStatefulSet. Defaults to 1. */
+  /** How many pods can be unavailable during a rolling update: a number, or a percentage of replicas. It cannot be 0. Defaults to 1. Needs the feature gate MaxUnavailableStatefulSet (off by default before 1.37). Otherwise, the API server silently drops the field when it is first set. */
   maxUnavailable?: (number | string);
 }
 
@@ -163,7 +163,7 @@ export interface DeploymentSpec {
   paused?: boolean;
   /** The seconds without progress after which the Progressing condition becomes False, with the reason ProgressDeadlineExceeded. The controller keeps trying, and does not roll back. Must exceed minReadySeconds. Defaults to 600. */
   progressDeadlineSeconds?: number;
-  /** Schedules the pods as a group. */
+  /** Schedules the pods as a group. Needs the feature gate WorkloadWithDeployment (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   scheduling?: DeploymentSchedulingConfiguration;
 }
 
@@ -197,7 +197,7 @@ export interface DeploymentStatus {
   availableReplicas?: number;
   /** The number of pods that still have to be created or become available. */
   unavailableReplicas?: number;
-  /** Pods that are being deleted and have not ended yet. */
+  /** Pods that are being deleted and have not ended yet. Needs the feature gate DeploymentReplicaSetTerminatingReplicas (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   terminatingReplicas?: number;
   /** The Deployment's conditions: Available, Progressing and ReplicaFailure. */
   conditions?: DeploymentCondition[];
@@ -365,7 +365,7 @@ export interface ReplicaSetStatus {
   readyReplicas?: number;
   /** Pods that have been ready for minReadySeconds. */
   availableReplicas?: number;
-  /** Pods that are being deleted and have not ended yet. */
+  /** Pods that are being deleted and have not ended yet. Needs the feature gate DeploymentReplicaSetTerminatingReplicas (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   terminatingReplicas?: number;
   /** The metadata.generation that this status is based on. */
   observedGeneration?: number;

@@ -68,7 +68,7 @@ export interface TokenRequestSpec {
   expirationSeconds?: number;
   /** The token is valid only while this object exists. */
   boundObjectRef?: BoundObjectReference;
-  /** Statements to add to the token, by well-known key. */
+  /** Statements to add to the token, by well-known key. Needs the feature gate APIServerWebhookAuthenticationToken (off by default). */
   attestations?: Record<string, string[]>;
 }
 

@@ -99,7 +99,7 @@ export interface SubjectAccessReviewSpec {
   extra?: Record<string, string[]>;
   /** The user's UID. */
   uid?: string;
-  /** The kinds of decision that the client can handle. */
+  /** The kinds of decision that the client can handle. Needs the feature gate ConditionalAuthorization (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   authorizationOptions?: AuthorizationOptions;
 }
 
@@ -112,7 +112,7 @@ export interface SelfSubjectAccessReviewSpec {
   resourceAttributes?: ResourceAttributes;
   /** A request for another path. */
   nonResourceAttributes?: NonResourceAttributes;
-  /** The kinds of decision that the client can handle. */
+  /** The kinds of decision that the client can handle. Needs the feature gate ConditionalAuthorization (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   authorizationOptions?: AuthorizationOptions;
 }
 
@@ -126,7 +126,7 @@ export interface SubjectAccessReviewStatus {
   reason?: string;
   /** An error that occurred while deciding. The decision may still be valid. */
   evaluationError?: string;
-  /** A decision that depends on the object. It takes the place of allowed and denied. */
+  /** A decision that depends on the object. It takes the place of allowed and denied. Needs the feature gate ConditionalAuthorization (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   conditionalDecision?: ConditionsAwareDecision;
 }
 

@@ -12,7 +12,7 @@ export interface CrossVersionObjectReference {
   kind: string;
   /** The object's name. */
   name: string;
-  /** Such as apps/v1. */
+  /** The object's API group and version, such as apps/v1. Required in scaleTargetRef, unless the kind is ReplicationController. Before 1.34, an autoscaler without it is accepted, but does not find its target. */
   apiVersion?: string;
 }
 

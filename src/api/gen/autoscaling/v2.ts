@@ -44,7 +44,7 @@ export interface CrossVersionObjectReference {
   kind: string;
   /** The object's name. */
   name: string;
-  /** Such as apps/v1. */
+  /** The object's API group and version, such as apps/v1. Required in scaleTargetRef, unless the kind is ReplicationController. Before 1.34, an autoscaler without it is accepted, but does not find its target. */
   apiVersion?: string;
 }
 
@@ -80,7 +80,7 @@ export interface HPAScalingRules {
   selectPolicy?: ScalingPolicySelect;
   /** Limits on the rate of change. Defaults to 4 pods or 100% every 15 seconds for scaleUp, and to 100% every 15 seconds for scaleDown. */
   policies?: HPAScalingPolicy[];
-  /** How far a metric may be from its target without scaling, such as 0.05 for 5%. By default, the cluster's setting, usually 0.1. */
+  /** How far a metric may be from its target without scaling, such as 0.05 for 5%. By default, the cluster's setting, usually 0.1. Needs the feature gate HPAConfigurableTolerance (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   tolerance?: string;
 }
 

@@ -63,7 +63,7 @@ export interface PodFailurePolicyRule {
   onExitCodes?: PodFailurePolicyOnExitCodesRequirement;
   /** Matches if one of these does. */
   onPodConditions?: PodFailurePolicyOnPodConditionsPattern[];
-  /** Appears in the reason of the Job's Failed condition when this rule fails the Job. */
+  /** Appears in the reason of the Job's Failed condition when this rule fails the Job. Needs the feature gate PodFailurePolicyName (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   name?: string;
 }
 
@@ -91,7 +91,7 @@ export interface SuccessPolicyRule {
 export interface JobSpec {
   /** The maximum number of pods that run at the same time. 0 pauses the Job. Defaults to 1. */
   parallelism?: number;
-  /** The number of pods that must succeed. Defaults to 1 if parallelism is unset too. Otherwise, without it, no more pods start once one has succeeded, and the Job completes when all have exited. It can be changed after creation only in an Indexed Job, together with parallelism. */
+  /** The number of pods that must succeed. Defaults to 1 if parallelism is unset too. Otherwise, it is required in an Indexed Job. In other Jobs without it, no more pods start once one has succeeded, and the Job completes when all have exited. It can be changed after creation only in an Indexed Job, together with parallelism. */
   completions?: number;
   /** The seconds that the Job may run, counted from its start time, before its pods are terminated and it fails with DeadlineExceeded. Resuming a suspended Job restarts the count. If unset, there is no deadline. */
   activeDeadlineSeconds?: number;
@@ -121,7 +121,7 @@ export interface JobSpec {
   podReplacementPolicy?: PodReplacementPolicy;
   /** The controller that runs the Job. The built-in one, which is the default, skips a Job with any value but kubernetes.io/job-controller. Immutable in a Job. */
   managedBy?: string;
-  /** Schedules the pods as a group. */
+  /** Schedules the pods as a group. Needs the feature gate WorkloadWithJob (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   scheduling?: JobSchedulingConfiguration;
 }
 

@@ -25,9 +25,9 @@ export interface LeaseSpec {
   renewTime?: string;
   /** How often the holder has changed. */
   leaseTransitions?: number;
-  /** How coordinated leader election picks the holder, such as OldestEmulationVersion. */
+  /** How coordinated leader election picks the holder, such as OldestEmulationVersion. Needs the feature gate CoordinatedLeaderElection (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   strategy?: CoordinatedLeaseStrategy;
-  /** Asks the holder to give way to this candidate. Needs strategy. */
+  /** Asks the holder to give way to this candidate. Needs strategy. Needs the feature gate CoordinatedLeaderElection (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   preferredHolder?: string;
 }
 

@@ -209,7 +209,7 @@ export interface VolumeSource {
   csi?: CSIVolumeSource;
   /** A volume from a PVC that is created for this pod, named POD-VOLUME, and deleted with it. */
   ephemeral?: EphemeralVolumeSource;
-  /** The files of an OCI image or artifact, mounted read-only. */
+  /** The files of an OCI image or artifact, mounted read-only. Needs the feature gate ImageVolume (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   image?: ImageVolumeSource;
 }
 
@@ -285,7 +285,7 @@ export interface PersistentVolume {
 export interface PersistentVolumeSpec extends PersistentVolumeSource {
   /** The volume's size under the key storage, such as 10Gi. */
   capacity?: Record<string, string>;
-  /** The access modes that the volume supports. ReadWriteOnce allows pods on one node, ReadWriteOncePod a single pod, and ReadOnlyMany and ReadWriteMany pods on many nodes. Allowed values: ReadOnlyMany, ReadWriteMany, ReadWriteOnce, ReadWriteOncePod. */
+  /** The access modes that the volume supports. ReadWriteOnce allows pods on one node, ReadWriteOncePod a single pod, and ReadOnlyMany and ReadWriteMany pods on many nodes. At least one is required. Allowed values: ReadOnlyMany, ReadWriteMany, ReadWriteOnce, ReadWriteOncePod. */
   accessModes?: PersistentVolumeAccessMode[];
   /** The PVC that it is bound to, or reserved for. */
   claimRef?: ObjectReference;
@@ -299,7 +299,7 @@ export interface PersistentVolumeSpec extends PersistentVolumeSource {
   volumeMode?: PersistentVolumeMode;
   /** The nodes from which the volume can be reached. Pods that use it are scheduled only there. Once set, it can be changed after creation only with the feature gate MutablePVNodeAffinity. */
   nodeAffinity?: VolumeNodeAffinity;
-  /** The VolumeAttributesClass that the driver has applied. */
+  /** The VolumeAttributesClass that the driver has applied. Needs the feature gate VolumeAttributesClass (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   volumeAttributesClassName?: string;
 }
 
@@ -355,7 +355,7 @@ export interface PersistentVolumeClaimList {
 
 /** The storage that a PVC requests. */
 export interface PersistentVolumeClaimSpec {
-  /** The access modes that the volume must support. ReadWriteOnce allows pods on one node, ReadWriteOncePod a single pod, and ReadOnlyMany and ReadWriteMany pods on many nodes. Allowed values: ReadOnlyMany, ReadWriteMany, ReadWriteOnce, ReadWriteOncePod. Immutable in a PersistentVolumeClaim. */
+  /** The access modes that the volume must support. ReadWriteOnce allows pods on one node, ReadWriteOncePod a single pod, and ReadOnlyMany and ReadWriteMany pods on many nodes. At least one is required. Allowed values: ReadOnlyMany, ReadWriteMany, ReadWriteOnce, ReadWriteOncePod. Immutable in a PersistentVolumeClaim. */
   accessModes?: PersistentVolumeAccessMode[];
   /** Binds only to a PersistentVolume with matching labels. A PVC with a selector is not provisioned dynamically. Immutable in a PersistentVolumeClaim. */
   selector?: metaV1.LabelSelector;
@@ -371,7 +371,7 @@ export interface PersistentVolumeClaimSpec {
   dataSource?: TypedLocalObjectReference;
   /** Like dataSource, but it can also name a custom object that a volume populator handles. Each is filled in from the other. Immutable in a PersistentVolumeClaim. */
   dataSourceRef?: TypedObjectReference;
-  /** The VolumeAttributesClass whose parameters the CSI driver applies to the volume. It can be changed after creation only while the PVC is bound. */
+  /** The VolumeAttributesClass whose parameters the CSI driver applies to the volume. It can be changed after creation only while the PVC is bound. Needs the feature gate VolumeAttributesClass (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   volumeAttributesClassName?: string;
 }
 
@@ -383,7 +383,7 @@ export interface TypedObjectReference {
   kind: string;
   /** Its name. */
   name: string;
-  /** Its namespace, if that is another one. This needs a ReferenceGrant there and the feature gate CrossNamespaceVolumeDataSource. */
+  /** Its namespace, if that is another one. This needs a ReferenceGrant there. Needs the feature gate CrossNamespaceVolumeDataSource (off by default). Otherwise, the API server silently drops the field when it is first set. */
   namespace?: string;
 }
 
@@ -425,11 +425,11 @@ export interface PersistentVolumeClaimStatus {
   allocatedResources?: Record<string, string>;
   /** The stage of an expansion, such as ControllerResizeInProgress or NodeResizePending. Allowed values: ControllerResizeInProgress, ControllerResizeInfeasible, NodeResizeInProgress, NodeResizeInfeasible, NodeResizePending. */
   allocatedResourceStatuses?: Record<string, string>;
-  /** The VolumeAttributesClass that is in effect. */
+  /** The VolumeAttributesClass that is in effect. Needs the feature gate VolumeAttributesClass (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   currentVolumeAttributesClassName?: string;
-  /** Set while the class is being changed. */
+  /** Set while the class is being changed. Needs the feature gate VolumeAttributesClass (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   modifyVolumeStatus?: ModifyVolumeStatus;
-  /** The volume's health, as its CSI controller reports it. */
+  /** The volume's health, as its CSI controller reports it. Needs the feature gate CSIVolumeHealth (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   healthStatus?: VolumeHealthStatus;
 }
 
@@ -447,7 +447,7 @@ export interface EmptyDirVolumeSource {
   medium?: StorageMedium;
   /** The maximum size, such as 1Gi. On disk, the kubelet evicts the pod if it uses more; in memory, writes beyond it fail. By default, the volume has no limit of its own. */
   sizeLimit?: string;
-  /** The permission bits of the directory, at most 01777. */
+  /** The permission bits of the directory, at most 01777. Needs the feature gate EmptyDirVolumeMode (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   mode?: number;
 }
 
@@ -673,7 +673,7 @@ export interface SecretVolumeSource {
   defaultMode?: number;
   /** If true, a missing Secret or key is skipped. By default, the pod does not start until they exist. */
   optional?: boolean;
-  /** The UID that owns the files, unless an item names another. */
+  /** The UID that owns the files, unless an item names another. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   defaultUser?: number;
 }
 
@@ -913,7 +913,7 @@ export interface ConfigMapVolumeSource extends LocalObjectReference {
   defaultMode?: number;
   /** If true, a missing ConfigMap or key is skipped. By default, the pod does not start until they exist. */
   optional?: boolean;
-  /** The UID that owns the files, unless an item names another. */
+  /** The UID that owns the files, unless an item names another. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   defaultUser?: number;
 }
 
@@ -933,7 +933,7 @@ export interface ServiceAccountTokenProjection {
   expirationSeconds?: number;
   /** The file's path in the volume. */
   path: string;
-  /** The UID that owns the file. */
+  /** The UID that owns the file. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   user?: number;
 }
 
@@ -949,7 +949,7 @@ export interface ClusterTrustBundleProjection {
   optional?: boolean;
   /** The file's path in the volume. */
   path: string;
-  /** The UID that owns the file. */
+  /** The UID that owns the file. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   user?: number;
 }
 
@@ -969,7 +969,7 @@ export interface PodCertificateProjection {
   certificateChainPath?: string;
   /** Passed on to the signer, unverified. */
   userAnnotations?: Record<string, string>;
-  /** The UID that owns the file. */
+  /** The UID that owns the file. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   user?: number;
 }
 
@@ -979,7 +979,7 @@ export interface ProjectedVolumeSource {
   sources?: VolumeProjection[] | null;
   /** The permission bits of files that set no mode, from 0 to 0777. Defaults to 0644 (420 in JSON). */
   defaultMode?: number;
-  /** The UID that owns the files, unless an item names another. */
+  /** The UID that owns the files, unless an item names another. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   defaultUser?: number;
 }
 
@@ -993,9 +993,9 @@ export interface VolumeProjection {
   configMap?: ConfigMapProjection;
   /** A token of the pod's ServiceAccount. */
   serviceAccountToken?: ServiceAccountTokenProjection;
-  /** CA certificates from ClusterTrustBundles. */
+  /** CA certificates from ClusterTrustBundles. Needs the feature gate ClusterTrustBundleProjection (off by default before 1.37). Otherwise, the API server silently drops the field when it is first set. */
   clusterTrustBundle?: ClusterTrustBundleProjection;
-  /** A key and certificate for the pod. */
+  /** A key and certificate for the pod. Needs the feature gate PodCertificateRequest (off by default before 1.37). Otherwise, the API server silently drops the field when it is first set. */
   podCertificate?: PodCertificateProjection;
 }
 
@@ -1007,7 +1007,7 @@ export interface KeyToPath {
   path: string;
   /** The file's permission bits, from 0 to 0777 (511 in JSON). Defaults to the volume's defaultMode. */
   mode?: number;
-  /** The UID that owns the file. */
+  /** The UID that owns the file. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   user?: number;
 }
 
@@ -1101,7 +1101,7 @@ export interface VolumeMount {
   mountPropagation?: MountPropagationMode;
   /** Like subPath, but $(NAME) expands to an environment variable of the container. Not allowed together with subPath. */
   subPathExpr?: string;
-  /** Further options of the bind mount, such as noexec, nodev and nosuid. */
+  /** Further options of the bind mount, such as noexec, nodev and nosuid. Needs the feature gate VolumeBindMountOptions (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   bindMountOptions?: string[];
 }
 
@@ -1133,7 +1133,7 @@ export interface EnvVarSource {
   configMapKeyRef?: ConfigMapKeySelector;
   /** A key of a Secret in the pod's namespace. */
   secretKeyRef?: SecretKeySelector;
-  /** A variable from an env file that an init container wrote. */
+  /** A variable from an env file that an init container wrote. Each line has the form NAME='value': the single quotes are required. Needs the feature gate EnvFiles (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   fileKeyRef?: FileKeySelector;
 }
 
@@ -1141,7 +1141,7 @@ export interface EnvVarSource {
 export interface FileKeySelector {
   /** The emptyDir volume that has the file. */
   volumeName: string;
-  /** The file's path in the volume. */
+  /** The file's path in the volume. Its values must be in single quotes, as in NAME='value'. */
   path: string;
   /** The variable's name in the file. */
   key: string;
@@ -1225,7 +1225,7 @@ export interface HTTPGetAction {
   scheme?: URIScheme;
   /** Additional request headers. A name can be repeated. */
   httpHeaders?: HTTPHeader[];
-  /** HTTP1 (the default), or HTTP2 without TLS. Allowed values: HTTP1, HTTP2. */
+  /** HTTP1 (the default), or HTTP2 without TLS. Allowed values: HTTP1, HTTP2. Needs the feature gate H2CContainerProbe (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   protocol?: HTTPProtocol;
 }
 
@@ -1243,7 +1243,7 @@ export interface GRPCAction {
   port: number;
   /** The service name in the health check request. Empty asks about the server as a whole. Defaults to "". */
   service?: string;
-  /** Plaintext (the default), or TLS without checking the certificate. Allowed values: Plaintext, TLS. */
+  /** Plaintext (the default), or TLS without checking the certificate. Allowed values: Plaintext, TLS. Needs the feature gate GRPCContainerProbeTLS (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   mode?: GRPCProbeMode;
 }
 
@@ -1297,7 +1297,7 @@ export interface ResourceRequirements {
   limits?: Record<string, string>;
   /** The amount of each resource that the scheduler reserves on the node, such as cpu: 100m or memory: 64Mi. It cannot exceed the limit. In a Pod, a container's missing request defaults to its limit. */
   requests?: Record<string, string>;
-  /** The entries of the pod's resourceClaims that this container uses. */
+  /** The entries of the pod's resourceClaims that this container uses. Needs the feature gate DynamicResourceAllocation (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   claims?: ResourceClaim[];
 }
 
@@ -1321,7 +1321,7 @@ export interface ResourceClaim {
 export interface Container {
   /** The container's name: a DNS label that is unique among all containers of the pod. Immutable in a Pod. */
   name: string;
-  /** The container image, such as nginx:1.27 or registry.example.com/app@sha256:DIGEST. Without a tag or digest, the tag is latest. Changing it in a running pod restarts the container. */
+  /** The container image, such as nginx:1.27 or registry.example.com/app@sha256:DIGEST. Required. Without a tag or digest, the tag is latest. Changing it in a running pod restarts the container. */
   image?: string;
   /** The executable and its first arguments, run without a shell. Defaults to the image's ENTRYPOINT. If set, the image's CMD is ignored too. $(NAME) expands to an environment variable of the container, and $$ escapes a dollar sign. Immutable in a Pod. */
   command?: string[];
@@ -1337,11 +1337,11 @@ export interface Container {
   env?: EnvVar[];
   /** The container's requests and limits of CPU, memory and other resources. In a Pod, CPU and memory can be changed after creation only through the resize subresource. */
   resources?: ResourceRequirements;
-  /** For CPU and memory, whether an in-place resize restarts the container. By default, it does not. Immutable in a Pod. */
+  /** For CPU and memory, whether an in-place resize restarts the container. By default, it does not. Immutable in a Pod. Needs the feature gate InPlacePodVerticalScaling (on by default). Otherwise, the API server silently drops the field when it is first set. */
   resizePolicy?: ContainerResizePolicy[];
   /** Overrides the pod's restartPolicy for this container. On an init container, Always makes it a sidecar, which starts in order and runs until the regular containers have exited. Other uses need the feature gate ContainerRestartRules. Immutable in a Pod. */
   restartPolicy?: ContainerRestartPolicy;
-  /** Up to 20 rules that decide by exit code whether to restart; the first that matches applies. They need the container's own restartPolicy, which applies otherwise. Immutable in a Pod. */
+  /** Up to 20 rules that decide by exit code whether to restart; the first that matches applies. They need the container's own restartPolicy, which applies otherwise. Immutable in a Pod. Needs the feature gate ContainerRestartRules (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   restartPolicyRules?: ContainerRestartRule[];
   /** The pod's volumes to mount in the container's file system. Immutable in a Pod. */
   volumeMounts?: VolumeMount[];
@@ -1363,7 +1363,7 @@ export interface Container {
   imagePullPolicy?: PullPolicy;
   /** Security settings for this container, which take precedence over those of the pod. Immutable in a Pod. */
   securityContext?: SecurityContext;
-  /** Whether the container shares the node's cgroup namespace. Immutable in a Pod. */
+  /** Whether the container shares the node's cgroup namespace. Immutable in a Pod. Needs the feature gate CgroupNamespacesSupport (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   hostCgroupNamespace?: boolean;
   /** Keeps the container's standard input open, for kubectl attach. Otherwise, reads from it return end of file. Defaults to false. Immutable in a Pod. */
   stdin?: boolean;
@@ -1403,7 +1403,7 @@ export interface Lifecycle {
   postStart?: LifecycleHandler;
   /** Runs before the kubelet sends the container its stop signal, but not when the container exits by itself. Its time counts toward the termination grace period. */
   preStop?: LifecycleHandler;
-  /** The signal that stops the container. Defaults to the image's STOPSIGNAL, or else to SIGTERM. Allowed values: SIGABRT, SIGALRM, SIGBUS, SIGCHLD, SIGCLD, SIGCONT, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGIO, SIGIOT, SIGKILL, SIGPIPE, SIGPOLL, SIGPROF, SIGPWR, SIGQUIT, SIGRTMAX, SIGRTMAX-1, SIGRTMAX-10, SIGRTMAX-11, SIGRTMAX-12, SIGRTMAX-13, SIGRTMAX-14, SIGRTMAX-2, SIGRTMAX-3, SIGRTMAX-4, SIGRTMAX-5, SIGRTMAX-6, SIGRTMAX-7, SIGRTMAX-8, SIGRTMAX-9, SIGRTMIN, SIGRTMIN+1, SIGRTMIN+10, SIGRTMIN+11, SIGRTMIN+12, SIGRTMIN+13, SIGRTMIN+14, SIGRTMIN+15, SIGRTMIN+2, SIGRTMIN+3, SIGRTMIN+4, SIGRTMIN+5, SIGRTMIN+6, SIGRTMIN+7, SIGRTMIN+8, SIGRTMIN+9, SIGSEGV, SIGSTKFLT, SIGSTOP, SIGSYS, SIGTERM, SIGTRAP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGUSR1, SIGUSR2, SIGVTALRM, SIGWINCH, SIGXCPU, SIGXFSZ. */
+  /** The signal that stops the container. Allowed only if the pod sets spec.os.name. Defaults to the image's STOPSIGNAL, or else to SIGTERM. Allowed values: SIGABRT, SIGALRM, SIGBUS, SIGCHLD, SIGCLD, SIGCONT, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGIO, SIGIOT, SIGKILL, SIGPIPE, SIGPOLL, SIGPROF, SIGPWR, SIGQUIT, SIGRTMAX, SIGRTMAX-1, SIGRTMAX-10, SIGRTMAX-11, SIGRTMAX-12, SIGRTMAX-13, SIGRTMAX-14, SIGRTMAX-2, SIGRTMAX-3, SIGRTMAX-4, SIGRTMAX-5, SIGRTMAX-6, SIGRTMAX-7, SIGRTMAX-8, SIGRTMAX-9, SIGRTMIN, SIGRTMIN+1, SIGRTMIN+10, SIGRTMIN+11, SIGRTMIN+12, SIGRTMIN+13, SIGRTMIN+14, SIGRTMIN+15, SIGRTMIN+2, SIGRTMIN+3, SIGRTMIN+4, SIGRTMIN+5, SIGRTMIN+6, SIGRTMIN+7, SIGRTMIN+8, SIGRTMIN+9, SIGSEGV, SIGSTKFLT, SIGSTOP, SIGSYS, SIGTERM, SIGTRAP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGUSR1, SIGUSR2, SIGVTALRM, SIGWINCH, SIGXCPU, SIGXFSZ. Needs the feature gate ContainerStopSignals (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   stopSignal?: Signal;
 }
 
@@ -1471,15 +1471,15 @@ export interface ContainerStatus {
   started?: boolean;
   /** The requests that the node has granted the container. */
   allocatedResources?: Record<string, string>;
-  /** The requests and limits that are in effect, which lag behind the spec during a resize. */
+  /** The requests and limits that are in effect, which lag behind the spec during a resize. Needs the feature gate InPlacePodVerticalScaling (on by default). Otherwise, the API server silently drops the field when it is first set. */
   resources?: ResourceRequirements;
   /** How its volumes are mounted. */
   volumeMounts?: VolumeMountStatus[];
-  /** The identity that its first process started with. */
+  /** The identity that its first process started with. Needs the feature gate SupplementalGroupsPolicy (on by default). Otherwise, the API server silently drops the field when it is first set. */
   user?: ContainerUser;
-  /** The health of its devices. */
+  /** The health of its devices. Needs the feature gate ResourceHealthStatus (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   allocatedResourcesStatus?: ResourceStatus[];
-  /** The signal that stops it. Allowed values: SIGABRT, SIGALRM, SIGBUS, SIGCHLD, SIGCLD, SIGCONT, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGIO, SIGIOT, SIGKILL, SIGPIPE, SIGPOLL, SIGPROF, SIGPWR, SIGQUIT, SIGRTMAX, SIGRTMAX-1, SIGRTMAX-10, SIGRTMAX-11, SIGRTMAX-12, SIGRTMAX-13, SIGRTMAX-14, SIGRTMAX-2, SIGRTMAX-3, SIGRTMAX-4, SIGRTMAX-5, SIGRTMAX-6, SIGRTMAX-7, SIGRTMAX-8, SIGRTMAX-9, SIGRTMIN, SIGRTMIN+1, SIGRTMIN+10, SIGRTMIN+11, SIGRTMIN+12, SIGRTMIN+13, SIGRTMIN+14, SIGRTMIN+15, SIGRTMIN+2, SIGRTMIN+3, SIGRTMIN+4, SIGRTMIN+5, SIGRTMIN+6, SIGRTMIN+7, SIGRTMIN+8, SIGRTMIN+9, SIGSEGV, SIGSTKFLT, SIGSTOP, SIGSYS, SIGTERM, SIGTRAP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGUSR1, SIGUSR2, SIGVTALRM, SIGWINCH, SIGXCPU, SIGXFSZ. */
+  /** The signal that stops it. Allowed values: SIGABRT, SIGALRM, SIGBUS, SIGCHLD, SIGCLD, SIGCONT, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGIO, SIGIOT, SIGKILL, SIGPIPE, SIGPOLL, SIGPROF, SIGPWR, SIGQUIT, SIGRTMAX, SIGRTMAX-1, SIGRTMAX-10, SIGRTMAX-11, SIGRTMAX-12, SIGRTMAX-13, SIGRTMAX-14, SIGRTMAX-2, SIGRTMAX-3, SIGRTMAX-4, SIGRTMAX-5, SIGRTMAX-6, SIGRTMAX-7, SIGRTMAX-8, SIGRTMAX-9, SIGRTMIN, SIGRTMIN+1, SIGRTMIN+10, SIGRTMIN+11, SIGRTMIN+12, SIGRTMIN+13, SIGRTMIN+14, SIGRTMIN+15, SIGRTMIN+2, SIGRTMIN+3, SIGRTMIN+4, SIGRTMIN+5, SIGRTMIN+6, SIGRTMIN+7, SIGRTMIN+8, SIGRTMIN+9, SIGSEGV, SIGSTKFLT, SIGSTOP, SIGSYS, SIGTERM, SIGTRAP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGUSR1, SIGUSR2, SIGVTALRM, SIGWINCH, SIGXCPU, SIGXFSZ. Needs the feature gate ContainerStopSignals (off by default before 1.38). */
   stopSignal?: Signal;
 }
 
@@ -1497,7 +1497,7 @@ export interface ResourceHealth {
   resourceID: string;
   /** Healthy, Unhealthy or Unknown. */
   health?: ResourceHealthStatus;
-  /** Details of the health, for people. */
+  /** Details of the health, for people. Needs the feature gate ResourceHealthStatusMessage (on by default). Otherwise, the API server silently drops the field when it is first set. */
   message?: string;
 }
 
@@ -1521,7 +1521,7 @@ export interface LinuxContainerUser {
 export interface PodCondition {
   /** Such as PodScheduled, Initialized, ContainersReady, Ready or DisruptionTarget. */
   type: PodConditionType;
-  /** Outdated if this is lower than metadata.generation. */
+  /** Outdated if this is lower than metadata.generation. Needs the feature gate PodObservedGenerationTracking (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   observedGeneration?: number;
   /** True, False or Unknown. */
   status: ConditionStatus;
@@ -1545,13 +1545,13 @@ export interface VolumeMountStatus {
   readOnly?: boolean;
   /** For a read-only mount, Enabled if the mounts below it are read-only too, and otherwise Disabled. */
   recursiveReadOnly?: RecursiveReadOnlyMode;
-  /** What is known of the mounted volume, by its type. */
+  /** What is known of the mounted volume, by its type. Needs the feature gate ImageVolumeWithDigest (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   volumeStatus?: VolumeStatus;
 }
 
 /** What to do when a container exits in a certain way. */
 export interface ContainerRestartRule {
-  /** Restart, or RestartAllContainers where that feature is enabled. */
+  /** Restart restarts this container, and RestartAllContainers all containers of the pod. RestartAllContainers needs the feature gate RestartAllContainersOnContainerExits (since 1.35, off by default before 1.36). */
   action?: ContainerRestartRuleAction;
   /** The exit codes that the rule applies to. */
   exitCodes?: ContainerRestartRuleOnExitCodes;
@@ -1685,7 +1685,7 @@ export interface Taint {
 export interface Toleration {
   /** The taint key to match. An empty key with the operator Exists matches all taints. */
   key?: string;
-  /** Equal matches taints with the same value, and Exists matches any value. Defaults to Equal. Allowed values: Equal, Exists, Gt (since 1.35), Lt (since 1.35). */
+  /** Equal matches taints with the same value, and Exists matches any value. Defaults to Equal. Allowed values: Equal, Exists, Gt (since 1.35), Lt (since 1.35). Gt and Lt need the feature gate TaintTolerationComparisonOperators (since 1.35, off by default). */
   operator?: TolerationOperator;
   /** The taint value to match. Must be empty if the operator is Exists. */
   value?: string;
@@ -1715,7 +1715,7 @@ export interface PodSpec {
   restartPolicy?: RestartPolicy;
   /** The seconds that containers get to shut down, including their preStop hooks, before they are killed with SIGKILL. A delete request can override it. 0 kills them at once. Defaults to 30. Immutable in a Pod. */
   terminationGracePeriodSeconds?: number;
-  /** The seconds that the pod may run, counted from its start time, before the kubelet kills it and marks it Failed. If unset, there is no deadline. In a Pod, it can only be set or lowered after creation. */
+  /** The seconds that the pod may run, counted from its start time, before the kubelet kills it and marks it Failed. If unset, there is no deadline. Not allowed in the template of a Deployment, ReplicaSet, StatefulSet, DaemonSet or ReplicationController. In a Pod, it can only be set or lowered after creation. */
   activeDeadlineSeconds?: number;
   /** The source of the containers' /etc/resolv.conf. ClusterFirst uses the cluster's DNS, Default uses the node's settings, and None uses only dnsConfig. A pod with hostNetwork needs ClusterFirstWithHostNet to use the cluster's DNS. Allowed values: ClusterFirst, ClusterFirstWithHostNet, Default, None. Defaults to "ClusterFirst". Immutable in a Pod. */
   dnsPolicy?: DNSPolicy;
@@ -1741,9 +1741,9 @@ export interface PodSpec {
   securityContext?: PodSecurityContext;
   /** Secrets in the pod's namespace with credentials for pulling its images. If empty, those of the ServiceAccount are used. Immutable in a Pod. */
   imagePullSecrets?: LocalObjectReference[];
-  /** The hostname inside the pod. Defaults to the pod's name. Immutable in a Pod. */
+  /** The hostname inside the pod. Defaults to the pod's name. Only a hostname that is set here gets a DNS record under subdomain. Immutable in a Pod. */
   hostname?: string;
-  /** Gives the pod the fully qualified name HOSTNAME.SUBDOMAIN.NAMESPACE.svc.CLUSTER-DOMAIN, which resolves if a headless Service of this name selects the pod. If unset, the pod has no domain. Immutable in a Pod. */
+  /** Gives the pod the fully qualified name HOSTNAME.SUBDOMAIN.NAMESPACE.svc.CLUSTER-DOMAIN. Cluster DNS has a record for that name only if the hostname field is set too, and a headless Service named like the subdomain selects the pod. If unset, the pod has no domain. Immutable in a Pod. */
   subdomain?: string;
   /** Scheduling rules based on the labels of nodes and on where other pods run. In a Pod, only nodeAffinity can be changed after creation, and only while it has schedulingGates. */
   affinity?: Affinity;
@@ -1775,23 +1775,23 @@ export interface PodSpec {
   setHostnameAsFQDN?: boolean;
   /** The operating system that the containers need. A kubelet on another one rejects the pod. The scheduler ignores this field. Immutable in a Pod. */
   os?: PodOS;
-  /** If false, the pod gets its own user namespace, in which root is an unprivileged user of the node. Defaults to true. Immutable in a Pod. */
+  /** If false, the pod gets its own user namespace, in which root is an unprivileged user of the node. Defaults to true. Immutable in a Pod. Needs the feature gate UserNamespacesSupport (on by default). Otherwise, the API server silently drops the field when it is first set. */
   hostUsers?: boolean;
   /** The scheduler ignores the pod until this list is empty. In a Pod, gates can only be removed after creation. */
   schedulingGates?: PodSchedulingGate[];
-  /** The ResourceClaims that must be allocated before the pod can start. Containers use them by name in resources.claims. Immutable in a Pod. */
+  /** The ResourceClaims that must be allocated before the pod can start. Containers use them by name in resources.claims. Immutable in a Pod. Needs the feature gate DynamicResourceAllocation (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   resourceClaims?: PodResourceClaim[];
-  /** CPU, memory and huge page requests and limits for the pod as a whole, which its containers share. In a Pod, they can be changed after creation only through the resize subresource, where its feature gate is on. */
+  /** CPU, memory and huge page requests and limits for the pod as a whole, which its containers share. In a Pod, they can be changed after creation only through the resize subresource, with the feature gate InPlacePodLevelResourcesVerticalScaling. Needs the feature gate PodLevelResources (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   resources?: ResourceRequirements;
-  /** The hostname that the containers see, of at most 64 characters. It does not change DNS records. Immutable in a Pod. */
+  /** The hostname that the containers see, of at most 64 characters. It does not change DNS records. Immutable in a Pod. Needs the feature gate HostnameOverride (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   hostnameOverride?: string;
-  /** The Workload and the group of pods that this pod is scheduled with. Immutable in a Pod. */
+  /** The Workload and the group of pods that this pod is scheduled with. Immutable in a Pod. Needs the feature gate GenericWorkload (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   workloadRef?: WorkloadReference;
-  /** The group that the pod is scheduled with. Immutable in a Pod. */
+  /** The group that the pod is scheduled with. Immutable in a Pod. Needs the feature gate GenericWorkload (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   schedulingGroup?: PodSchedulingGroup;
-  /** Who handles EvictionRequests for this pod. Immutable in a Pod. */
+  /** Who handles EvictionRequests for this pod. Immutable in a Pod. Needs the feature gate EvictionRequestAPI (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   evictionResponders?: EvictionResponder[];
-  /** Default attaches the pod to the pod network; Isolated gives it loopback only. Allowed values: Default, Isolated. Immutable in a Pod. */
+  /** Default attaches the pod to the pod network; Isolated gives it loopback only. Allowed values: Default, Isolated. Immutable in a Pod. Needs the feature gate NetworkIsolatedPods (off by default). kubun does not implement this feature. */
   podNetwork?: PodNetwork;
 }
 
@@ -1869,7 +1869,7 @@ export interface TopologySpreadConstraint {
   nodeAffinityPolicy?: NodeInclusionPolicy;
   /** Honor counts only nodes whose taints the pod tolerates; Ignore (the default) counts all. Allowed values: Honor, Ignore. */
   nodeTaintsPolicy?: NodeInclusionPolicy;
-  /** Counts only pods that equal this pod in these labels, such as pod-template-hash. */
+  /** Counts only pods that equal this pod in these labels, such as pod-template-hash. Needs the feature gate MatchLabelKeysInPodTopologySpread (on by default). Otherwise, the API server silently drops the field when it is first set. */
   matchLabelKeys?: string[];
 }
 
@@ -1895,29 +1895,29 @@ export interface PodSecurityContext {
   runAsNonRoot?: boolean;
   /** Additional GIDs for the processes of all containers. */
   supplementalGroups?: number[];
-  /** Merge (the default) adds the user's groups from the image's /etc/group; Strict does not. Allowed values: Merge, Strict. */
+  /** Merge (the default) adds the user's groups from the image's /etc/group; Strict does not. Allowed values: Merge, Strict. Needs the feature gate SupplementalGroupsPolicy (on by default). Otherwise, the API server silently drops the field when it is first set. */
   supplementalGroupsPolicy?: SupplementalGroupsPolicy;
-  /** A GID that is added to the processes of all containers. In volumes that support it, the kubelet makes this group the owner of all files and gives it read and write access. If unset, ownership is left as it is. */
+  /** A GID that is added to the processes of all containers. When the kubelet mounts a volume that supports it, it makes this the group of the volume's files and lets the group read them. It adds write permission only if the volume is not read-only, so not in a ConfigMap or Secret volume. If unset, ownership is left as it is. */
   fsGroup?: number;
   /** Namespaced kernel parameters to set for the pod. The kubelet rejects the pod if one is neither safe nor explicitly allowed. */
   sysctls?: Sysctl[];
-  /** When a volume's files are given to fsGroup: Always (the default), or OnRootMismatch only if its root directory does not match. Allowed values: Always, OnRootMismatch. */
+  /** When a volume's files are given to fsGroup. Always (the default) visits every file each time the volume is mounted. OnRootMismatch skips the whole volume if its root directory has the right group and permissions, and so does not repair files below such a root. Allowed values: Always, OnRootMismatch. */
   fsGroupChangePolicy?: PodFSGroupChangePolicy;
   /** The seccomp profile that filters the system calls of containers that set none. Defaults to Unconfined, unless the kubelet enables seccompDefault. */
   seccompProfile?: SeccompProfile;
   /** The AppArmor profile of containers that set none. */
   appArmorProfile?: AppArmorProfile;
-  /** How volumes get the pod's SELinux label: Recursive relabels each file, and MountOption mounts with it where possible. */
+  /** How volumes get the pod's SELinux label: Recursive relabels each file, and MountOption mounts with it where possible. Needs the feature gate SELinuxChangePolicy (on by default). Otherwise, the API server silently drops the field when it is first set. MountOption needs the feature gate SELinuxMount (off by default before 1.37). */
   seLinuxChangePolicy?: PodSELinuxChangePolicy;
 }
 
 /** A filter for system calls. */
 export interface SeccompProfile {
-  /** RuntimeDefault uses the container runtime's profile, Localhost uses a file on the node, and Unconfined filters nothing. Allowed values: Localhost, OCI (since 1.38), RuntimeDefault, Unconfined. */
+  /** RuntimeDefault uses the container runtime's profile, Localhost uses a file on the node, and Unconfined filters nothing. Allowed values: Localhost, OCI (since 1.38), RuntimeDefault, Unconfined. OCI needs the feature gate SecurityProfileOCI (since 1.38, off by default). */
   type: SeccompProfileType;
   /** For Localhost, the profile's path below the kubelet's seccomp directory. */
   localhostProfile?: string;
-  /** A profile that is stored in an OCI registry, for the type OCI. */
+  /** A profile that is stored in an OCI registry, for the type OCI. Needs the feature gate SecurityProfileOCI (off by default). kubun does not implement this feature. */
   oci?: SecurityProfileOCI;
 }
 
@@ -1963,7 +1963,7 @@ export interface HostIP {
 export interface EphemeralContainerCommon {
   /** Unique among all containers of the pod. */
   name: string;
-  /** The image to run. */
+  /** The image to run. Required. */
   image?: string;
   /** Replaces the image's ENTRYPOINT. It is not run in a shell; $(NAME) is replaced by an environment variable. */
   command?: string[];
@@ -1979,11 +1979,11 @@ export interface EphemeralContainerCommon {
   env?: EnvVar[];
   /** Not allowed in ephemeral containers. */
   resources?: ResourceRequirements;
-  /** Not allowed in ephemeral containers. */
+  /** Not allowed in ephemeral containers. Needs the feature gate InPlacePodVerticalScaling (on by default). Otherwise, the API server silently drops the field when it is first set. */
   resizePolicy?: ContainerResizePolicy[];
   /** Not allowed in ephemeral containers. */
   restartPolicy?: ContainerRestartPolicy;
-  /** Not allowed in ephemeral containers. */
+  /** Not allowed in ephemeral containers. Needs the feature gate ContainerRestartRules (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   restartPolicyRules?: ContainerRestartRule[];
   /** The pod's volumes to mount, without subPath. */
   volumeMounts?: VolumeMount[];
@@ -2005,7 +2005,7 @@ export interface EphemeralContainerCommon {
   imagePullPolicy?: PullPolicy;
   /** Security settings, which override the pod's. */
   securityContext?: SecurityContext;
-  /** Whether the container shares the node's cgroup namespace. */
+  /** Whether the container shares the node's cgroup namespace. Needs the feature gate CgroupNamespacesSupport (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   hostCgroupNamespace?: boolean;
   /** Keeps standard input open, for kubectl attach. Defaults to false. */
   stdin?: boolean;
@@ -2023,7 +2023,7 @@ export interface EphemeralContainer extends EphemeralContainerCommon {
 
 /** The observed state of a pod. */
 export interface PodStatus {
-  /** The metadata.generation that this status is based on. */
+  /** The metadata.generation that this status is based on. Needs the feature gate PodObservedGenerationTracking (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   observedGeneration?: number;
   /** A summary of the pod's lifecycle. Pending lasts until its containers have been created, and Running until all have exited for good. Then it is Succeeded if all exited with 0, and otherwise Failed. Allowed values: Failed, Pending, Running, Succeeded, Unknown. */
   phase?: PodPhase;
@@ -2053,23 +2053,23 @@ export interface PodStatus {
   qosClass?: PodQOSClass;
   /** One entry for each ephemeral container. */
   ephemeralContainerStatuses?: ContainerStatus[];
-  /** Deprecated; see the conditions PodResizePending and PodResizeInProgress. */
+  /** Deprecated; see the conditions PodResizePending and PodResizeInProgress. Needs the feature gate InPlacePodVerticalScaling (on by default). Otherwise, the API server silently drops the field when it is first set. */
   resize?: PodResizeStatus;
-  /** The claims that were created from templates. */
+  /** The claims that were created from templates. Needs the feature gate DynamicResourceAllocation (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   resourceClaimStatuses?: PodResourceClaimStatus[];
-  /** The claim that was created for extended resources. */
+  /** The claim that was created for extended resources. Needs the feature gate DRAExtendedResource (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   extendedResourceClaimStatus?: PodExtendedResourceClaimStatus;
-  /** The requests that the node has granted the pod as a whole. */
+  /** The requests that the node has granted the pod as a whole. Needs the feature gate InPlacePodLevelResourcesVerticalScaling (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   allocatedResources?: Record<string, string>;
-  /** The pod-level requests and limits that are in effect. */
+  /** The pod-level requests and limits that are in effect. Needs the feature gate InPlacePodLevelResourcesVerticalScaling (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   resources?: ResourceRequirements;
-  /** The node resources, such as CPU, that the pod has through ResourceClaims. */
+  /** The node resources, such as CPU, that the pod has through ResourceClaims. Needs the feature gate DRANodeAllocatableResources (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   nodeAllocatableResourceClaimStatuses?: NodeAllocatableResourceClaimStatus[];
-  /** The health of the pod's volumes, as its node sees it. */
+  /** The health of the pod's volumes, as its node sees it. Needs the feature gate CSIVolumeHealth (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   volumeHealth?: PodVolumeHealth[];
-  /** Node resources that the pod has in addition to those of its spec. */
+  /** Node resources that the pod has in addition to those of its spec. Needs the feature gate DRANodeAllocatableResources (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   extraNodeAllocatableResources?: ExtraNodeAllocatableResource[];
-  /** The state of each of the pod's volumes on its node. */
+  /** The state of each of the pod's volumes on its node. Needs the feature gate CSIVolumeHealth (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   volumeStatuses?: PodVolumeStatus[];
 }
 
@@ -2247,7 +2247,7 @@ export interface ServiceSpec {
   clusterIPs?: string[];
   /** How the Service is exposed. ClusterIP gives it an address inside the cluster. NodePort adds a port on every node, and LoadBalancer adds an external load balancer to that. ExternalName is only a DNS alias for externalName. Allowed values: ClusterIP, ExternalName, LoadBalancer, NodePort. Defaults to "ClusterIP". */
   type?: ServiceType;
-  /** Additional IP addresses for which nodes accept the Service's traffic. Kubernetes does not allocate them or route them to the nodes. */
+  /** Additional IP addresses for which nodes accept the Service's traffic. Kubernetes does not allocate them or route them to the nodes. Deprecated since 1.36, where using it causes a warning, and kube-proxy ignores it if the feature gate AllowServiceExternalIPs is turned off. */
   externalIPs?: string[];
   /** ClientIP sends all connections from one client IP address to the same pod. None balances each connection separately. Allowed values: ClientIP, None. Defaults to "None". */
   sessionAffinity?: ServiceAffinity;
@@ -2275,7 +2275,7 @@ export interface ServiceSpec {
   loadBalancerClass?: string;
   /** Where a node sends traffic for the cluster IP. Cluster uses all endpoints. Local uses only that node's endpoints, and drops traffic if there are none. Defaults to Cluster, except for type ExternalName. Allowed values: Cluster, Local. */
   internalTrafficPolicy?: ServiceInternalTrafficPolicy;
-  /** PreferSameZone (formerly PreferClose) or PreferSameNode sends traffic to nearby endpoints if there are any. */
+  /** PreferSameZone (formerly PreferClose) or PreferSameNode sends traffic to nearby endpoints if there are any. PreferSameZone and PreferSameNode need the feature gate PreferSameTrafficDistribution (off by default before 1.34). */
   trafficDistribution?: string;
 }
 
@@ -2411,7 +2411,7 @@ export interface NodeSpec {
   configSource?: NodeConfigSource;
   /** No longer used. */
   externalID?: string;
-  /** Restricts preemption on this node. */
+  /** Restricts preemption on this node. Needs the feature gate InPlacePodVerticalScalingSchedulerPreemption (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   podPreemptionPolicy?: NodePodPreemptionPolicy;
 }
 
@@ -2453,7 +2453,7 @@ export interface NodeRuntimeHandlerFeatures {
   recursiveReadOnlyMounts?: boolean;
   /** Whether it supports hostUsers: false. */
   userNamespaces?: boolean;
-  /** Whether the handler supports hostCgroupNamespace. */
+  /** Whether the handler supports hostCgroupNamespace. Needs the feature gate CgroupNamespacesSupport (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   cgroupNamespaces?: boolean;
 }
 
@@ -2495,7 +2495,7 @@ export interface NodeSystemInfo {
   architecture: string;
   /** The node's swap space. */
   swap?: NodeSwapStatus;
-  /** Whether the kubelet runs in a user namespace, without the machine's root user. */
+  /** Whether the kubelet runs in a user namespace, without the machine's root user. Needs the feature gate KubeletInUserNamespace (on by default). Otherwise, the API server silently drops the field when it is first set. */
   runningInUserNamespace?: boolean;
 }
 
@@ -2543,9 +2543,9 @@ export interface NodeStatus {
   config?: NodeConfigStatus;
   /** The handlers of its container runtime. */
   runtimeHandlers?: NodeRuntimeHandler[];
-  /** What its container runtime supports. */
+  /** What its container runtime supports. Needs the feature gate SupplementalGroupsPolicy (on by default). Otherwise, the API server silently drops the field when it is first set. */
   features?: NodeFeatures;
-  /** Features that its kubelet has enabled and that pods may depend on. */
+  /** Features that its kubelet has enabled and that pods may depend on. Needs the feature gate NodeDeclaredFeatures (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   declaredFeatures?: string[];
 }
 
@@ -2723,7 +2723,7 @@ export interface PodLogOptions {
   limitBytes?: number;
   /** The API server does not verify the kubelet's certificate. */
   insecureSkipTLSVerifyBackend?: boolean;
-  /** All (the default), Stdout or Stderr. */
+  /** All (the default), Stdout or Stderr. Needs the feature gate PodLogsQuerySplitStreams (off by default). */
   stream?: string;
 }
 
@@ -3093,7 +3093,7 @@ export interface DownwardAPIVolumeSource {
   items?: DownwardAPIVolumeFile[];
   /** The permission bits of files that set no mode, from 0 to 0777. Defaults to 0644 (420 in JSON). */
   defaultMode?: number;
-  /** The UID that owns the files, unless an item names another. */
+  /** The UID that owns the files, unless an item names another. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   defaultUser?: number;
 }
 
@@ -3107,7 +3107,7 @@ export interface DownwardAPIVolumeFile {
   resourceFieldRef?: ResourceFieldSelector;
   /** The file's permissions; by default, the volume's defaultMode. */
   mode?: number;
-  /** The UID that owns the file. */
+  /** The UID that owns the file. Needs the feature gate AtomicWriteVolumeUserFields (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   user?: number;
 }
 
@@ -3135,15 +3135,15 @@ export interface SecurityContext {
   runAsNonRoot?: boolean;
   /** Mounts the container's root file system read-only. Volumes stay writable. Defaults to false. */
   readOnlyRootFilesystem?: boolean;
-  /** Whether a process can gain more privileges than its parent, for example through a setuid executable. False sets no_new_privs, and is not allowed with privileged or CAP_SYS_ADMIN. Defaults to true. */
+  /** Whether a process can gain more privileges than its parent, for example through a setuid executable. False sets no_new_privs, and is refused together with privileged: true, or with the exact string CAP_SYS_ADMIN in capabilities.add. The usual spelling SYS_ADMIN is accepted. Defaults to true. */
   allowPrivilegeEscalation?: boolean;
-  /** Default hides parts of /proc; Unmasked does not, and needs hostUsers: false. Allowed values: Default, Unmasked. */
+  /** Default hides parts of /proc; Unmasked does not, and needs hostUsers: false. Allowed values: Default, Unmasked. Unmasked needs the feature gate ProcMountType (on by default). */
   procMount?: ProcMountType;
   /** The seccomp profile that filters the container's system calls. Defaults to the pod's. */
   seccompProfile?: SeccompProfile;
   /** The container's AppArmor profile, which overrides the pod's. */
   appArmorProfile?: AppArmorProfile;
-  /** How the container sees the cgroup file system. */
+  /** How the container sees the cgroup file system. Needs the feature gate CgroupOptions (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   cgroupOptions?: CgroupOptions;
 }
 

@@ -50,7 +50,7 @@ export interface EndpointConditions {
 export interface EndpointHints {
   /** Zones whose clients should use this backend. */
   forZones?: ForZone[];
-  /** Nodes whose clients should use this backend. */
+  /** Nodes whose clients should use this backend. Needs the feature gate PreferSameTrafficDistribution (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   forNodes?: ForNode[];
 }
 

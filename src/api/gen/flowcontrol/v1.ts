@@ -37,7 +37,7 @@ export interface FlowSchemaList {
 export interface FlowSchemaSpec {
   /** The priority level of matching requests. */
   priorityLevelConfiguration: PriorityLevelConfigurationReference;
-  /** Of the schemas that match, the lowest value wins. From 1 to 10000. Defaults to 1000. */
+  /** Of the schemas that match, the lowest value wins. From 2 to 10000; 1 is reserved for the schema named exempt. Defaults to 1000. */
   matchingPrecedence?: number;
   /** How requests are divided into flows. By default, all are one flow. */
   distinguisherMethod?: FlowDistinguisherMethod;

@@ -38,7 +38,7 @@ export interface ListMeta {
   continue?: string;
   /** How many objects come after this page, where that is known. */
   remainingItemCount?: number;
-  /** Set if the list is only one shard of the collection. */
+  /** Set if the list is only one shard of the collection. Needs the feature gate ShardedListAndWatch (off by default before 1.38). */
   shardInfo?: ShardInfo;
 }
 
@@ -116,7 +116,7 @@ export interface ListOptions {
   continue?: string;
   /** Starts a watch with an event for each existing object, followed by a bookmark. Needs resourceVersionMatch NotOlderThan. */
   sendInitialEvents?: boolean;
-  /** A CEL expression of shardRange() calls that selects objects by a hash of their metadata. */
+  /** A CEL expression of shardRange() calls that selects objects by a hash of their metadata. Needs the feature gate ShardedListAndWatch (off by default before 1.38). */
   shardSelector?: string;
 }
 

@@ -9,7 +9,7 @@ export interface PodDisruptionBudgetSpec {
   minAvailable?: (number | string);
   /** Selects pods in this namespace. Empty selects all, and unset selects none. */
   selector?: metaV1.LabelSelector;
-  /** How many of the selected pods can be unavailable after an eviction: a number, or a percentage that is rounded up. 0 blocks all evictions, and so node drains. Not allowed together with minAvailable. */
+  /** How many of the selected pods can be unavailable after an eviction: a number, or a percentage that is rounded up. With 0, no ready pod can be evicted, which blocks node drains. Running pods that are not ready follow unhealthyPodEvictionPolicy, and pods that are pending, finished or terminating can always be evicted. Not allowed together with minAvailable. */
   maxUnavailable?: (number | string);
   /** When running pods that are not ready can be evicted: with IfHealthyBudget only while the budget is met, and with AlwaysAllow at any time. Defaults to IfHealthyBudget. Allowed values: AlwaysAllow, IfHealthyBudget. */
   unhealthyPodEvictionPolicy?: UnhealthyPodEvictionPolicyType;

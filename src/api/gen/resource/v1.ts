@@ -34,13 +34,13 @@ export interface ResourceSliceSpec {
   allNodes?: boolean;
   /** Up to 128 devices. */
   devices?: Device[];
-  /** True if each device names its own nodes. */
+  /** True if each device names its own nodes. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   perDeviceNodeSelection?: boolean;
-  /** Budgets that the pool's devices draw on, such as the memory of a GPU that can be partitioned. */
+  /** Budgets that the pool's devices draw on, such as the memory of a GPU that can be partitioned. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   sharedCounters?: CounterSet[];
-  /** The string attribute that names each device's type of partition. */
+  /** The string attribute that names each device's type of partition. Needs the feature gate DRAPartitionableDevicesType (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   partitionTypeAttribute?: string;
-  /** The calls that the kubelet does not make to the driver for these devices. Allowed values: *, NodePrepareResources, NodeUnprepareResources. */
+  /** The calls that the kubelet does not make to the driver for these devices. Allowed values: *, NodePrepareResources, NodeUnprepareResources. Needs the feature gate DRAOptionalNodeOperations (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   skipNodeOperations?: SkipNodeOperation[];
 }
 
@@ -70,27 +70,27 @@ export interface Device {
   attributes?: Record<string, DeviceAttribute>;
   /** Amounts that the device has, such as memory, by name. */
   capacity?: Record<string, DeviceCapacity>;
-  /** What allocating it takes from the pool's shared counters. */
+  /** What allocating it takes from the pool's shared counters. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   consumesCounters?: DeviceCounterConsumption[];
-  /** The one node that can use it, with perDeviceNodeSelection. */
+  /** The one node that can use it, with perDeviceNodeSelection. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   nodeName?: string;
-  /** The nodes that can use it, with perDeviceNodeSelection. */
+  /** The nodes that can use it, with perDeviceNodeSelection. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   nodeSelector?: coreV1.NodeSelector;
-  /** True if every node can use it, with perDeviceNodeSelection. */
+  /** True if every node can use it, with perDeviceNodeSelection. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   allNodes?: boolean;
-  /** Keep away requests that do not tolerate them. */
+  /** Keep away requests that do not tolerate them. Needs the feature gate DRADeviceTaints (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   taints?: DeviceTaint[];
-  /** Limits an allocation to the node that it was made for. */
+  /** Limits an allocation to the node that it was made for. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindsToNode?: boolean;
-  /** Condition types that must be true in the claim's device status before the pod is bound. */
+  /** Condition types that must be true in the claim's device status before the pod is bound. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindingConditions?: string[];
-  /** Condition types that abort the binding when one is true. */
+  /** Condition types that abort the binding when one is true. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindingFailureConditions?: string[];
-  /** Lets several requests share the device, each with a part of its capacity. */
+  /** Lets several requests share the device, each with a part of its capacity. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   allowMultipleAllocations?: boolean;
-  /** The node resources that the device stands for, by resource name. */
+  /** The node resources that the device stands for, by resource name. Needs the feature gate DRANodeAllocatableResources (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   nodeAllocatableResourceMappings?: Record<string, NodeAllocatableResourceMapping>;
-  /** The node resources that the device stands for or uses, by resource name. */
+  /** The node resources that the device stands for or uses, by resource name. Needs the feature gate DRANodeAllocatableResources (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   nodeAllocatableResources?: Record<string, NodeAllocatableResource>;
 }
 
@@ -100,7 +100,7 @@ export interface DeviceCounterConsumption {
   counterSet: string;
   /** The amounts, by name. */
   counters?: Record<string, Counter>;
-  /** Devices that use one counter set can only be allocated together if they have a group in common. */
+  /** Devices that use one counter set can only be allocated together if they have a group in common. Needs the feature gate DRADeviceCompatibilityGroups (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   compatibilityGroups?: string[];
 }
 
@@ -108,7 +108,7 @@ export interface DeviceCounterConsumption {
 export interface DeviceCapacity {
   /** The total. */
   value: string;
-  /** Which parts requests may take of a shared device. */
+  /** Which parts requests may take of a shared device. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   requestPolicy?: CapacityRequestPolicy;
 }
 
@@ -116,7 +116,7 @@ export interface DeviceCapacity {
 export interface Counter {
   /** The amount. */
   value: string;
-  /** The amounts in which the counter can be consumed. */
+  /** The amounts in which the counter can be consumed. Needs the feature gate DRASharedConsumableCapacity (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   consumptionPolicy?: CapacityRequestPolicy;
 }
 
@@ -150,13 +150,13 @@ export interface DeviceAttribute {
   string?: string;
   /** A semantic version, such as 1.2.3. */
   version?: string;
-  /** A list of numbers. */
+  /** A list of numbers. Needs the feature gate DRAListTypeAttributes (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   ints?: number[];
-  /** A list of booleans. */
+  /** A list of booleans. Needs the feature gate DRAListTypeAttributes (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   bools?: boolean[];
-  /** A list of strings of up to 64 characters. */
+  /** A list of strings of up to 64 characters. Needs the feature gate DRAListTypeAttributes (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   strings?: string[];
-  /** A list of semantic versions. */
+  /** A list of semantic versions. Needs the feature gate DRAListTypeAttributes (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   versions?: string[];
 }
 
@@ -216,7 +216,7 @@ export interface DeviceRequest {
   name: string;
   /** One kind of device. */
   exactly?: ExactDeviceRequest;
-  /** Alternatives, of which the first that can be satisfied is used. */
+  /** Alternatives, of which the first that can be satisfied is used. Needs the feature gate DRAPrioritizedList (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   firstAvailable?: DeviceSubRequest[];
 }
 
@@ -230,13 +230,13 @@ export interface ExactDeviceRequest {
   allocationMode?: string;
   /** The number of devices for ExactCount; 1 by default. */
   count?: number;
-  /** Gives access for monitoring, even to devices that are in use. The namespace needs the label resource.kubernetes.io/admin-access: "true". */
+  /** Gives access for monitoring, even to devices that are in use. The namespace needs the label resource.kubernetes.io/admin-access: "true". Needs the feature gate DRAAdminAccess (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   adminAccess?: boolean;
-  /** Device taints that the request accepts. */
+  /** Device taints that the request accepts. Needs the feature gate DRADeviceTaints (off by default before 1.36). */
   tolerations?: DeviceToleration[];
-  /** How much is needed of each device's capacity. */
+  /** How much is needed of each device's capacity. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   capacity?: CapacityRequirements;
-  /** Attributes that are computed for each device, for use in constraints. */
+  /** Attributes that are computed for each device, for use in constraints. Needs the feature gate DRADerivedAttributes (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   derivedAttributes?: DeviceDerivedAttribute[];
 }
 
@@ -252,11 +252,11 @@ export interface DeviceSubRequest {
   allocationMode?: string;
   /** The number of devices for ExactCount; 1 by default. */
   count?: number;
-  /** Device taints that the request accepts. */
+  /** Device taints that the request accepts. Needs the feature gate DRADeviceTaints (off by default before 1.36). */
   tolerations?: DeviceToleration[];
-  /** How much is needed of each device's capacity. */
+  /** How much is needed of each device's capacity. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   capacity?: CapacityRequirements;
-  /** Attributes that are computed for each device, for use in constraints. */
+  /** Attributes that are computed for each device, for use in constraints. Needs the feature gate DRADerivedAttributes (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   derivedAttributes?: DeviceDerivedAttribute[];
 }
 
@@ -284,7 +284,7 @@ export interface DeviceConstraint {
   requests?: string[];
   /** An attribute, as DOMAIN/NAME, in which all devices must be equal. */
   matchAttribute?: string;
-  /** An attribute, as DOMAIN/NAME, in which all devices must differ. */
+  /** An attribute, as DOMAIN/NAME, in which all devices must differ. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). */
   distinctAttribute?: string;
 }
 
@@ -328,7 +328,7 @@ export interface ResourceClaimStatus {
   allocation?: AllocationResult;
   /** The pods that may use the claim, up to 256. It stays allocated while there are any. */
   reservedFor?: ResourceClaimConsumerReference[];
-  /** What drivers report about the allocated devices. */
+  /** What drivers report about the allocated devices. Needs the feature gate DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   devices?: AllocatedDeviceStatus[];
 }
 
@@ -350,7 +350,7 @@ export interface AllocationResult {
   devices?: DeviceAllocationResult;
   /** The nodes that can use them; unset is all. */
   nodeSelector?: coreV1.NodeSelector;
-  /** When they were allocated. */
+  /** When they were allocated. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). */
   allocationTimestamp?: string;
 }
 
@@ -372,21 +372,21 @@ export interface DeviceRequestAllocationResult {
   pool: string;
   /** The device's name. */
   device: string;
-  /** Whether it was allocated for administrative access. */
+  /** Whether it was allocated for administrative access. Needs the feature gate DRAAdminAccess (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   adminAccess?: boolean;
-  /** The request's tolerations at allocation. */
+  /** The request's tolerations at allocation. Needs the feature gate DRADeviceTaints (off by default before 1.36). */
   tolerations?: DeviceToleration[];
-  /** The device's bindingConditions at allocation. */
+  /** The device's bindingConditions at allocation. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindingConditions?: string[];
-  /** The device's bindingFailureConditions at allocation. */
+  /** The device's bindingFailureConditions at allocation. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindingFailureConditions?: string[];
-  /** Distinguishes the allocations of a shared device. */
+  /** Distinguishes the allocations of a shared device. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   shareID?: string;
-  /** What this allocation takes of a shared device, after rounding. */
+  /** What this allocation takes of a shared device, after rounding. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   consumedCapacity?: Record<string, string>;
-  /** The calls that the kubelet does not make to the driver for these devices. Allowed values: *, NodePrepareResources, NodeUnprepareResources. */
+  /** The calls that the kubelet does not make to the driver for these devices. Allowed values: *, NodePrepareResources, NodeUnprepareResources. Needs the feature gate DRAOptionalNodeOperations (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   skipNodeOperations?: SkipNodeOperation[];
-  /** What this allocation takes from the pool's counter sets. */
+  /** What this allocation takes from the pool's counter sets. Needs the feature gate DRASharedConsumableCapacity (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   consumedCounters?: CounterSetConsumption[];
 }
 
@@ -424,9 +424,9 @@ export interface DeviceClassSpec {
   selectors?: DeviceSelector[];
   /** Driver settings for every device allocated through the class. */
   config?: DeviceClassConfiguration[];
-  /** Lets containers ask for these devices in resources.limits under this name, such as example.com/gpu. */
+  /** Lets containers ask for these devices in resources.limits under this name, such as example.com/gpu. Needs the feature gate DRAExtendedResource (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   extendedResourceName?: string;
-  /** Added to the claims that the scheduler makes for the extended resource. */
+  /** Added to the claims that the scheduler makes for the extended resource. Needs the feature gate DRAExtendedResourceCapacity (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   extendedResourceRequest?: ExtendedResourceRequest;
 }
 
@@ -480,7 +480,7 @@ export interface AllocatedDeviceStatus {
   pool: string;
   /** The device's name. */
   device: string;
-  /** Distinguishes the allocations of a shared device. */
+  /** Distinguishes the allocations of a shared device. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   shareID?: string;
   /** Up to 8 conditions; Ready is true once the device is configured. */
   conditions?: metaV1.Condition[];

@@ -99,13 +99,13 @@ export interface ResourceSliceSpec {
   allNodes?: boolean;
   /** Up to 128 devices. */
   devices?: Device[];
-  /** True if each device names its own nodes. */
+  /** True if each device names its own nodes. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   perDeviceNodeSelection?: boolean;
-  /** Budgets that the pool's devices draw on, such as the memory of a GPU that can be partitioned. */
+  /** Budgets that the pool's devices draw on, such as the memory of a GPU that can be partitioned. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   sharedCounters?: resourceV1.CounterSet[];
-  /** The string attribute that names each device's type of partition. */
+  /** The string attribute that names each device's type of partition. Needs the feature gate DRAPartitionableDevicesType (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   partitionTypeAttribute?: string;
-  /** The calls that the kubelet does not make to the driver for these devices. Allowed values: *, NodePrepareResources, NodeUnprepareResources. */
+  /** The calls that the kubelet does not make to the driver for these devices. Allowed values: *, NodePrepareResources, NodeUnprepareResources. Needs the feature gate DRAOptionalNodeOperations (off by default before 1.38). Otherwise, the API server silently drops the field when it is first set. */
   skipNodeOperations?: resourceV1.SkipNodeOperation[];
 }
 
@@ -147,27 +147,27 @@ export interface BasicDevice {
   attributes?: Record<string, resourceV1.DeviceAttribute>;
   /** Amounts that the device has, such as memory, by name. */
   capacity?: Record<string, resourceV1.DeviceCapacity>;
-  /** What allocating it takes from the pool's shared counters. */
+  /** What allocating it takes from the pool's shared counters. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   consumesCounters?: resourceV1.DeviceCounterConsumption[];
-  /** The one node that can use it, with perDeviceNodeSelection. */
+  /** The one node that can use it, with perDeviceNodeSelection. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   nodeName?: string;
-  /** The nodes that can use it, with perDeviceNodeSelection. */
+  /** The nodes that can use it, with perDeviceNodeSelection. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   nodeSelector?: coreV1.NodeSelector;
-  /** True if every node can use it, with perDeviceNodeSelection. */
+  /** True if every node can use it, with perDeviceNodeSelection. Needs the feature gate DRAPartitionableDevices (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   allNodes?: boolean;
-  /** Keep away requests that do not tolerate them. */
+  /** Keep away requests that do not tolerate them. Needs the feature gate DRADeviceTaints (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   taints?: resourceV1.DeviceTaint[];
-  /** Limits an allocation to the node that it was made for. */
+  /** Limits an allocation to the node that it was made for. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindsToNode?: boolean;
-  /** Condition types that must be true in the claim's device status before the pod is bound. */
+  /** Condition types that must be true in the claim's device status before the pod is bound. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindingConditions?: string[];
-  /** Condition types that abort the binding when one is true. */
+  /** Condition types that abort the binding when one is true. Needs the feature gates DRADeviceBindingConditions (off by default before 1.36) and DRAResourceClaimDeviceStatus (on by default). Otherwise, the API server silently drops the field when it is first set. */
   bindingFailureConditions?: string[];
-  /** Lets several requests share the device, each with a part of its capacity. */
+  /** Lets several requests share the device, each with a part of its capacity. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   allowMultipleAllocations?: boolean;
-  /** The node resources that the device stands for, by resource name. */
+  /** The node resources that the device stands for, by resource name. Needs the feature gate DRANodeAllocatableResources (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   nodeAllocatableResourceMappings?: Record<string, resourceV1.NodeAllocatableResourceMapping>;
-  /** The node resources that the device stands for or uses, by resource name. */
+  /** The node resources that the device stands for or uses, by resource name. Needs the feature gate DRANodeAllocatableResources (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   nodeAllocatableResources?: Record<string, resourceV1.NodeAllocatableResource>;
 }
 
@@ -183,15 +183,15 @@ export interface DeviceRequest {
   allocationMode?: string;
   /** The number of devices for ExactCount; 1 by default. */
   count?: number;
-  /** Gives access for monitoring, even to devices that are in use. The namespace needs the label resource.kubernetes.io/admin-access: "true". */
+  /** Gives access for monitoring, even to devices that are in use. The namespace needs the label resource.kubernetes.io/admin-access: "true". Needs the feature gate DRAAdminAccess (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   adminAccess?: boolean;
-  /** Alternatives, of which the first that can be satisfied is used. */
+  /** Alternatives, of which the first that can be satisfied is used. Needs the feature gate DRAPrioritizedList (off by default before 1.34). Otherwise, the API server silently drops the field when it is first set. */
   firstAvailable?: DeviceSubRequest[];
-  /** Device taints that the request accepts. */
+  /** Device taints that the request accepts. Needs the feature gate DRADeviceTaints (off by default before 1.36). */
   tolerations?: resourceV1.DeviceToleration[];
-  /** How much is needed of each device's capacity. */
+  /** How much is needed of each device's capacity. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   capacity?: resourceV1.CapacityRequirements;
-  /** Attributes that are computed for each device, for use in constraints. */
+  /** Attributes that are computed for each device, for use in constraints. Needs the feature gate DRADerivedAttributes (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   derivedAttributes?: resourceV1.DeviceDerivedAttribute[];
 }
 
@@ -207,10 +207,10 @@ export interface DeviceSubRequest {
   allocationMode?: string;
   /** The number of devices for ExactCount; 1 by default. */
   count?: number;
-  /** Device taints that the request accepts. */
+  /** Device taints that the request accepts. Needs the feature gate DRADeviceTaints (off by default before 1.36). */
   tolerations?: resourceV1.DeviceToleration[];
-  /** How much is needed of each device's capacity. */
+  /** How much is needed of each device's capacity. Needs the feature gate DRAConsumableCapacity (off by default before 1.36). Otherwise, the API server silently drops the field when it is first set. */
   capacity?: resourceV1.CapacityRequirements;
-  /** Attributes that are computed for each device, for use in constraints. */
+  /** Attributes that are computed for each device, for use in constraints. Needs the feature gate DRADerivedAttributes (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   derivedAttributes?: resourceV1.DeviceDerivedAttribute[];
 }

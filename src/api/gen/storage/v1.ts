@@ -100,7 +100,7 @@ export interface VolumeError {
   time?: string;
   /** The error's text. */
   message?: string;
-  /** The gRPC status code from the driver. */
+  /** The gRPC status code from the driver. Needs the feature gate MutableCSINodeAllocatableCount (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   errorCode?: number;
 }
 
@@ -140,13 +140,13 @@ export interface CSIDriverSpec {
   tokenRequests?: TokenRequest[];
   /** Whether NodePublishVolume is repeated periodically, for example to pass new tokens. Defaults to false. */
   requiresRepublish?: boolean;
-  /** Whether volumes can be mounted with the option -o context. Defaults to false. */
+  /** Whether volumes can be mounted with the option -o context. Defaults to false. Needs the feature gate SELinuxMountReadWriteOncePod (on by default). Otherwise, the API server silently drops the field when it is first set. */
   seLinuxMount?: boolean;
-  /** How often the kubelet asks the driver for the node's volume limit; at least 10. By default, only at registration. */
+  /** How often the kubelet asks the driver for the node's volume limit; at least 10. By default, only at registration. Needs the feature gate MutableCSINodeAllocatableCount (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   nodeAllocatableUpdatePeriodSeconds?: number;
-  /** Passes the tokens in the request's secrets instead of its volume context, which is often logged. */
+  /** Passes the tokens in the request's secrets instead of its volume context, which is often logged. Needs the feature gate CSIServiceAccountTokenSecrets (on by default). Otherwise, the API server silently drops the field when it is first set. */
   serviceAccountTokenInSecrets?: boolean;
-  /** Keeps pods with this driver's volumes off nodes where it is not installed. Defaults to false. */
+  /** Keeps pods with this driver's volumes off nodes where it is not installed. Defaults to false. Needs the feature gate VolumeLimitScaling (off by default before 1.37). Otherwise, the API server silently drops the field when it is first set. */
   preventPodSchedulingIfMissing?: boolean;
 }
 
@@ -174,7 +174,7 @@ export interface CSINode {
 export interface CSINodeSpec {
   /** One entry for each registered driver. */
   drivers: CSINodeDriver[] | null;
-  /** The drivers whose topology and volume limit come from their controller. */
+  /** The drivers whose topology and volume limit come from their controller. Needs the feature gate CSIControllerGetNodeInfo (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   driverRegistrations?: CSINodeDriverRegistration[];
 }
 
@@ -256,7 +256,7 @@ export interface VolumeAttributesClassList {
 
 /** The state of a node's storage. */
 export interface CSINodeStatus {
-  /** The health of each driver's backend. */
+  /** The health of each driver's backend. Needs the feature gate CSIVolumeHealth (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   storageHealth?: StorageHealth[];
 }
 
