@@ -156,7 +156,7 @@ export default command({
     for (const name of names)
       await progress.run(unitNameOf(name), async () => {
         if (root === "") {
-          init.stop(unitNameOf(name));
+          await init.stop(unitNameOf(name));
           if (commandsWithDataDir.includes(name))
             await takeDown(new DataDir(await installedDataDir(root, name)), {
               ...interactiveStopOptions(),

@@ -340,6 +340,9 @@ const onTwoMachines: (Scenario & { machine: string })[] = [
   },
 ];
 
+const UNINSTALLED =
+  "test ! -e /var/lib/kubun/cluster; test ! -e /etc/kubun; test ! -e /etc/init.d/kubun";
+
 const asService: Scenario[] = [
   {
     command: "install",
@@ -351,7 +354,17 @@ const asService: Scenario[] = [
     command: "uninstall",
     prepare: "kubun install up --control-plane-only",
     line: "kubun uninstall",
-    check: "test ! -e /var/lib/kubun/cluster; test ! -e /etc/kubun; test ! -e /etc/init.d/kubun",
+    check: UNINSTALLED,
+  },
+  {
+    command: "uninstall",
+    title: "while OpenRC stops the service",
+    // Slows OpenRC's stop, which outlives the killed command.
+    prepare: `kubun install up --control-plane-only
+      echo 'stop_pre() { sleep 3; }' >>/etc/init.d/kubun`,
+    line: "kubun uninstall",
+    killWhen: "test -e /run/openrc/stopping/kubun",
+    check: UNINSTALLED,
   },
 ];
 

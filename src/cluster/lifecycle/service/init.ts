@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { readText } from "../../../platform/files.ts";
 import { identifyProcess, runSync } from "../../../platform/process.ts";
-import { pollUntil } from "../../../platform/time/wait.ts";
+import { pollUntil, retry } from "../../../platform/time/wait.ts";
 import type { Service } from "./service.ts";
 import { openrcScript, systemdUnit } from "./units.ts";
 
@@ -20,9 +20,9 @@ export interface InitSystem {
   reload(): void;
   /** Resolves once the unit is ready. Rejects if it exits instead. */
   restart(unit: string): Promise<void>;
-  stop(unit: string): void;
+  stop(unit: string): Promise<void>;
   /** Keeps the unit from starting its program, which the caller is about to stop, again. */
-  preventRestart(unit: string): void;
+  preventRestart(unit: string): Promise<void>;
   /** Whether the unit is running. False if its program has exited since the unit was started. */
   isRunning(unit: string): boolean;
   /** The unit's last error, and the command that prints its log. */
@@ -86,8 +86,8 @@ const systemd: InitSystem = {
     await delay(POLL_INTERVAL);
     await pollUntil(isActive, { interval: POLL_INTERVAL, timeout: START_TIMEOUT });
   },
-  stop: (unit) => void runOrThrow("systemctl", "stop", unit),
-  preventRestart(unit) {
+  stop: async (unit) => void runOrThrow("systemctl", "stop", unit),
+  async preventRestart(unit) {
     // An active unit ends with its program. This must not wait, since a shutdown calls it too.
     if (runSync(["systemctl", "is-active", unit]).stdout.trim() === "activating")
       runOrThrow("systemctl", "stop", "--no-block", unit);
@@ -106,9 +106,17 @@ const systemd: InitSystem = {
   leftoverFiles: () => [],
 };
 
-/** In a session of its own: if it is killed with this command, OpenRC loses track of the service. */
-const rcService = (unit: string, verb: string): void =>
-  void runOrThrow("setsid", "rc-service", unit, verb);
+/**
+ * In a session of its own: if it is killed with this command, OpenRC loses track of the service. So
+ * that of a killed command may still be running, and OpenRC refuses a second one instead of waiting.
+ */
+async function rcService(unit: string, verb: string): Promise<void> {
+  await retry(() => runOrThrow("setsid", "rc-service", unit, verb), {
+    interval: POLL_INTERVAL,
+    timeout: START_TIMEOUT,
+    isRetriable: (error) => /is already (starting|stopping)|by something else/.test(String(error)),
+  });
+}
 
 const openrc: InitSystem = {
   name: "openrc",
@@ -118,7 +126,7 @@ const openrc: InitSystem = {
   renderUnit: openrcScript,
   reload: () => {},
   async restart(unit) {
-    rcService(unit, "restart");
+    await rcService(unit, "restart");
     // rc-service returns before the program can fail.
     await delay(EARLY_EXIT_WAIT);
     if (!openrc.isRunning(unit)) throw new Error(openrc.describeFailure(unit));

@@ -194,7 +194,7 @@ async function rollBack(
 ): Promise<string> {
   for (const { name } of started) {
     try {
-      init.stop(unitNameOf(name));
+      await init.stop(unitNameOf(name));
     } catch (error) {
       // An init system that could not start the unit may fail to stop it too. The files must be
       // restored anyway.

@@ -18,5 +18,5 @@ export async function stopService(dir: DataDir): Promise<void> {
     init.unitFile,
   ))
     if (new DataDir(await installedDataDir("", name)).path === dir.path)
-      init.preventRestart(unitNameOf(name));
+      await init.preventRestart(unitNameOf(name));
 }
