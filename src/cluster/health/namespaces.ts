@@ -33,7 +33,7 @@ export function namespaceProblems(cluster: ClusterFile): Problem[] {
     : [problem("NamespacesLost", String(holder.pid))];
 }
 
-/** Only a start creates the veth that connects a worker node's namespace with the machine. */
+/** A cluster restores a worker node's deleted veth device, unless it runs an earlier release. */
 export function hostLinkProblems(cluster: ClusterFile): Problem[] {
   const exists = (link: string): boolean => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
   if (cluster.runtime === "none" || !exists(hostBridge(cluster.id))) return [];

@@ -356,9 +356,7 @@ export const upFaults: readonly Fault[] = [
   },
   {
     what: "the second node's veth is deleted",
-    apply: "ip link del kn1-$ID",
-    undo: "kubun down --name test --grace-period 0; kubun up --name test --detach",
-    cause: /laptop-2.*interface kn1-\w+ was deleted/,
+    apply: `ip link del kn1-$ID; timeout 60 sh -c "until ip link show kn1-$ID; do sleep 0.1; done"`,
   },
   {
     what: "the status socket is deleted",
