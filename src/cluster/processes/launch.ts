@@ -5,7 +5,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, readSync } from "node:fs";
 import { basename } from "node:path";
 import type { ComponentStatus } from "../../platform/component.ts";
-import { selfCommand } from "../../platform/program.ts";
+import { isExecutable, selfCommand } from "../../platform/program.ts";
+import { engineOptionsFor } from "../../platform/runtime/engine-options.ts";
 import { withoutOomProtection } from "../../platform/runtime/oom-score.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -42,7 +43,12 @@ function spawnProcess(options: LaunchOptions, waits: boolean): ChildProcess {
   const { dir, command, index, verbosity, commandPrefix, logFile } = options;
   const flags = [`${DATA_DIR_FLAG_PREFIX}${dir.path}`, `--index=${index}`, `--v=${verbosity}`];
   const [program, ...args] = [...commandPrefix, ...selfCommand(...command.split(" "), ...flags)];
-  const env = { ...process.env, ...(waits && { [PRELOAD_VARIABLE]: "1" }) };
+  const env = {
+    // In an isolated node, the child cannot restart to set these options.
+    ...(isExecutable && engineOptionsFor("kubun", command.split(" "), {})),
+    ...process.env,
+    ...(waits && { [PRELOAD_VARIABLE]: "1" }),
+  };
   const output = dir.openLog(basename(logFile));
   const input = waits ? "pipe" : "ignore";
   try {
