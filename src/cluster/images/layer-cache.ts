@@ -40,7 +40,8 @@ const remove = (dirs: readonly string[]): Promise<void> =>
 /** Removes what is left of a cache that has no layers and no users. */
 function removeIfEmpty({ dir }: LayerCache): void {
   if (["holders", "layers", "tmp"].some((name) => namesIn(join(dir, name)).length > 0)) return;
-  for (const name of ["claims", "holders", "layers", "tmp", ""]) removeDirIfEmpty(join(dir, name));
+  for (const name of ["claims", "holders", "layers", "manifests", "tmp", ""])
+    removeDirIfEmpty(join(dir, name));
   if (!process.env.KUBUN_HOME) removeDirIfEmpty(dirname(layerCacheDir()));
 }
 
