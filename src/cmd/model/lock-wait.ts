@@ -59,6 +59,11 @@ function isForeign({ path }: DataDir): boolean {
   return !names.includes("cluster.json") && !names.every(isClusterFile);
 }
 
+/** A start or stop prints its progress to standard output. That of other commands may be data. */
+function say(line: string): void {
+  (currentCommand.row?.work ? process.stdout : process.stderr).write(`${line}\n`);
+}
+
 export interface WaitOptions {
   /** Defaults to that of the command's row in the table. */
   mode?: LockMode | undefined;
@@ -95,14 +100,14 @@ export class LockWait {
     const who = holder ? `${title} (process ${holder.pid})` : title;
     if (!this.#current || (holder && holder.pid !== this.#current.pid)) {
       this.#current = { pid: holder?.pid, since: now };
-      process.stderr.write(`waiting for ${who} on ${clusterTitle(this.#dir)}\n`);
+      say(`waiting for ${who} on ${clusterTitle(this.#dir)}`);
     }
     if (currentCommand.row?.work !== "stop") return "wait";
     const known = holder && (command || holder.isShared) && { ...holder, work: command?.work };
     const waited = (now - this.#current.since) / 1000;
     const decision = decideForStop(known || undefined, waited, this.#gracePeriod);
     if (decision !== "end") return decision;
-    if (this.#current.endedAt === undefined) process.stderr.write(`ending ${who}\n`);
+    if (this.#current.endedAt === undefined) say(`ending ${who}`);
     this.#current.endedAt ??= now;
     return end(holder!, now - this.#current.endedAt) ? "wait" : "go-on";
   }
