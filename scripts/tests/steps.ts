@@ -22,6 +22,7 @@ const checkCommands: Readonly<Record<string, readonly string[]>> = {
   "lint and format": [bin("biome"), "check", "--error-on-warnings", "."],
   // Each further checker repeats much of the work, and other tasks can use the other CPUs.
   types: [bin("tsc"), "-p", ".", "--checkers", "1"],
+  declarations: [bun, "scripts/checks/check-declarations.ts"],
   "generated code": [bun, "scripts/generate.ts", "--check"],
   "dependency directions": [bun, "scripts/checks/check-imports.ts"],
   "unused code": [

@@ -36,6 +36,7 @@ interface Connection {
   close(): void;
 }
 
+/** @internal */
 export function proxyOfEnvironment({
   config,
   isInCluster,

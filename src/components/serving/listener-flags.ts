@@ -13,7 +13,7 @@ import { withUsageError } from "../model/flag-errors.ts";
 import { readNamedFile } from "../model/flag-file.ts";
 import { watchCertificateFiles } from "./certificate-files.ts";
 
-interface NamedCertificate {
+export interface NamedCertificate {
   readonly certFile: string;
   readonly keyFile: string;
   /** Empty means the names in the certificate. */

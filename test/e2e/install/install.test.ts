@@ -6,7 +6,7 @@
 // @slow-peers nodejs
 // @not-on-deno it tests the executable and its packaging
 // @long
-// @reads package.json bin/ scripts/library.ts scripts/bundles/deno-build.ts src/library/
+// @reads package.json bin/ scripts/library.ts scripts/bundles/ src/library/
 // @reads src/cmd/executable/
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
