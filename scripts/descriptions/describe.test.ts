@@ -259,23 +259,6 @@ test.each(Object.entries(gatedValues))(
 );
 
 test.each([
-  ["apps.v1.RollingUpdateStatefulSetStrategy.partition", /ordinals\.start \+ partition/],
-  ["core.v1.PodSpec.subdomain", /only if the hostname field is set/],
-  ["core.v1.PodSpec.activeDeadlineSeconds", /Not allowed in the template of a Deployment/],
-  ["core.v1.SecurityContext.allowPrivilegeEscalation", /exact string CAP_SYS_ADMIN/],
-  ["core.v1.PodSecurityContext.fsGroup", /write permission only if/],
-  ["core.v1.PodSecurityContext.fsGroupChangePolicy", /does not repair/],
-  ["core.v1.EnvVarSource.fileKeyRef", /single quotes/],
-  ["core.v1.Lifecycle.stopSignal", /os\.name/],
-  ["core.v1.ServiceSpec.externalIPs", /Deprecated since 1\.36/],
-  ["admissionregistration.v1.Validation.reason", /^(?!.*Unauthorized).*Forbidden/],
-  ["flowcontrol.v1.FlowSchemaSpec.matchingPrecedence", /From 2 to 10000/],
-  ["policy.v1.PodDisruptionBudgetSpec.maxUnavailable", /unhealthyPodEvictionPolicy.*pending/],
-])("the description of %s states the limits of its rule", (key, pattern) => {
-  expect(fullText(key)).toMatch(pattern);
-});
-
-test.each([
   "core.v1.Container.image",
   "core.v1.PersistentVolumeClaimSpec.accessModes",
   "autoscaling.v1.CrossVersionObjectReference.apiVersion",

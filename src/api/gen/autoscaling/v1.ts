@@ -20,7 +20,7 @@ export interface CrossVersionObjectReference {
 export interface HorizontalPodAutoscalerSpec {
   /** The workload, which must have a scale subresource. */
   scaleTargetRef: CrossVersionObjectReference;
-  /** The fewest replicas. Defaults to 1. */
+  /** The fewest replicas. 0 needs an Object or External metric, and the feature gate HPAScaleToZero (off by default before 1.37). Defaults to 1. */
   minReplicas?: number;
   /** The most replicas. */
   maxReplicas: number;

@@ -1713,7 +1713,7 @@ export interface PodSpec {
   ephemeralContainers?: EphemeralContainer[];
   /** Whether the kubelet restarts a container that exits: always, only after a failure, or never. Repeated restarts are delayed by an exponential backoff. Deployments, StatefulSets and DaemonSets require Always, and Jobs require OnFailure or Never. Allowed values: Always, Never, OnFailure. Defaults to "Always". Immutable in a Pod. */
   restartPolicy?: RestartPolicy;
-  /** The seconds that containers get to shut down, including their preStop hooks, before they are killed with SIGKILL. A delete request can override it. 0 kills them at once. Defaults to 30. Immutable in a Pod. */
+  /** The seconds that containers get to shut down, including their preStop hooks, before they are killed with SIGKILL. A delete request can override it. Even with 0, the kubelet leaves containers 2 seconds after SIGTERM. Defaults to 30. Immutable in a Pod. */
   terminationGracePeriodSeconds?: number;
   /** The seconds that the pod may run, counted from its start time, before the kubelet kills it and marks it Failed. If unset, there is no deadline. Not allowed in the template of a Deployment, ReplicaSet, StatefulSet, DaemonSet or ReplicationController. In a Pod, it can only be set or lowered after creation. */
   activeDeadlineSeconds?: number;
@@ -1897,7 +1897,7 @@ export interface PodSecurityContext {
   supplementalGroups?: number[];
   /** Merge (the default) adds the user's groups from the image's /etc/group; Strict does not. Allowed values: Merge, Strict. Needs the feature gate SupplementalGroupsPolicy (on by default). Otherwise, the API server silently drops the field when it is first set. */
   supplementalGroupsPolicy?: SupplementalGroupsPolicy;
-  /** A GID that is added to the processes of all containers. When the kubelet mounts a volume that supports it, it makes this the group of the volume's files and lets the group read them. It adds write permission only if the volume is not read-only, so not in a ConfigMap or Secret volume. If unset, ownership is left as it is. */
+  /** A GID that is added to the processes of all containers. When the kubelet mounts a volume that supports it, it makes this the group of the volume's files, and lets the group read and write them. A ConfigMap or Secret volume gets no write permission, and a persistentVolumeClaim volume with readOnly is not changed at all. If unset, ownership is left as it is. */
   fsGroup?: number;
   /** Namespaced kernel parameters to set for the pod. The kubelet rejects the pod if one is neither safe nor explicitly allowed. */
   sysctls?: Sysctl[];
@@ -2109,7 +2109,7 @@ export interface PodList {
 export interface PodTemplateSpec {
   /** The labels and annotations of each pod. In a Job, they can be changed after creation only while it is suspended. */
   metadata?: metaV1.ObjectMeta;
-  /** The spec of each pod. In a Job, only scheduling constraints and, with a feature gate, resources can be changed after creation, and only while it is suspended. */
+  /** The spec of each pod. In a Job, only nodeSelector, node affinity, tolerations, schedulingGates and, since 1.36, resources can be changed after creation, and only while it is suspended. Before 1.36, it must never have started. */
   spec?: PodSpec;
 }
 

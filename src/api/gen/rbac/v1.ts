@@ -9,7 +9,7 @@ export interface PolicyRule {
   apiGroups?: string[];
   /** The resources, by their lowercase plural names, such as pods. A subresource needs its own entry, such as pods/log or pods/exec. "*" matches all. */
   resources?: string[];
-  /** Restricts the rule to objects with these names. It cannot restrict the creation of objects or deletecollection, and a list or watch must select metadata.name. If empty, all objects match. */
+  /** Restricts the rule to objects with these names. It then allows only requests that have one of them in their URL: a create by server-side apply, but not by POST, and a list or watch that selects metadata.name. If empty, all objects match. */
   resourceNames?: string[];
   /** URL paths that are not resources, such as /metrics. A final * matches any suffix. They take effect only in a ClusterRole that a ClusterRoleBinding grants. */
   nonResourceURLs?: string[];
