@@ -242,7 +242,10 @@ export const scenarios: Record<string, Scenario> = {
     const { restarting } = node.drivers;
     await node.bind("restart", { driver: "restarting" });
     await node.start("restart");
+    await node.until("its entry", () => node.csiNodeEntry("restarting"));
     await restarting.stop();
+    // A kubelet that notices the stop only after the start cancels its call, and repeats it.
+    await node.until("its removal", async () => !(await node.csiNodeEntry("restarting")));
     await node.delete("restart");
     await node.until("the pod has ended", async () => {
       const pod = await node.pod("restart");
