@@ -84,8 +84,10 @@ async function cluster(kubernetesVersion: KubernetesVersion = DEFAULT_VERSION) {
           },
         },
       ),
-    pod: (name: string, ...claims: string[]) =>
-      api.create(
+    async pod(name: string, ...claims: string[]) {
+      // The scheduler's informers could otherwise see the pod before earlier objects of other kinds.
+      await until("the informers", () => api.drained);
+      return await api.create(
         { ...pods, ...inDefault },
         pod(name, {
           spec: {
@@ -95,7 +97,8 @@ async function cluster(kubernetesVersion: KubernetesVersion = DEFAULT_VERSION) {
             })),
           },
         }),
-      ),
+      );
+    },
     remove: (name: string) =>
       api.delete({ ...pods, ...inDefault, name }, { gracePeriodSeconds: 0 }),
     getClaim: (name: string) =>
