@@ -1,6 +1,5 @@
 // The entry: `kubun <command>`.
 import { basename, resolve } from "node:path";
-import { machineRoot } from "./platform/machine-root.ts";
 import { isExecutable, ownBuild } from "./platform/program.ts";
 import {
   denoOptions,
@@ -23,9 +22,7 @@ if (ownBuild === "bytecode" && process.execPath.endsWith("/bun"))
 // This comes before the imports below, which a restart would repeat.
 if (isExecutable) {
   const name = basename(process.env.KUBUN_CALLED ?? process.argv0);
-  // A restart closes inherited descriptors, and an isolated node has the machine's files by one.
-  if (machineRoot() === "")
-    restartWithEngineOptions(engineOptionsFor(name, process.argv.slice(2), process.env));
+  restartWithEngineOptions(engineOptionsFor(name, process.argv.slice(2), process.env));
   finishRestart();
 }
 

@@ -44,7 +44,7 @@ function spawnProcess(options: LaunchOptions, waits: boolean): ChildProcess {
   const flags = [`${DATA_DIR_FLAG_PREFIX}${dir.path}`, `--index=${index}`, `--v=${verbosity}`];
   const [program, ...args] = [...commandPrefix, ...selfCommand(...command.split(" "), ...flags)];
   const env = {
-    // In an isolated node, the child cannot restart to set these options.
+    // This saves the child a restart.
     ...(isExecutable && engineOptionsFor("kubun", command.split(" "), {})),
     ...process.env,
     ...(waits && { [PRELOAD_VARIABLE]: "1" }),

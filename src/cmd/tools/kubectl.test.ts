@@ -5,15 +5,25 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kubeconfigText } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
+import { mustRun } from "../../platform/process.ts";
+import { lacks } from "../../testing/needs.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-kubectl-"));
 const script = (version: string) => `#!/bin/sh
 case $1 in
   version) echo '{"clientVersion":{"gitVersion":"${version}"}}' ;;
+  apply) read line <"$3"; echo "$line" ;;
   wait) echo waiting; read line ;;
   *) printf '%s\\n' ${version} "\${KUBECONFIG##*/}" "$@"; exit 7 ;;
 esac
 `;
+const command = [
+  process.execPath,
+  join(import.meta.dirname, "../../main.ts"),
+  "kubectl",
+  "--name",
+  "dev",
+];
 const published = script("v1.35.12");
 const requests: string[] = [];
 const mirror = Bun.serve({
@@ -60,21 +70,7 @@ function machine(release: "good" | "bad", installed?: string) {
     KUBUN_KUBECTL_MIRROR: `${mirror.url.origin}/${release}`,
   };
   const start = (...args: string[]) =>
-    Bun.spawn(
-      [
-        process.execPath,
-        join(import.meta.dirname, "../../main.ts"),
-        "kubectl",
-        "--name",
-        "dev",
-        ...args,
-      ],
-      {
-        env,
-        stdin: "pipe",
-        stderr: "pipe",
-      },
-    );
+    Bun.spawn([...command, ...args], { env, stdin: "pipe", stderr: "pipe" });
   const run = async (...args: string[]) => {
     const child = start(...args);
     return {
@@ -83,7 +79,7 @@ function machine(release: "good" | "bad", installed?: string) {
       code: await child.exited,
     };
   };
-  return { home, start, run };
+  return { home, env, start, run };
 }
 
 test("a kubectl that is too old is replaced by one download; arguments, the exit code and signals are kubectl's", async () => {
@@ -102,6 +98,15 @@ test("a kubectl that is too old is replaced by one download; arguments, the exit
     [".sha256", ""].map((end) => `/good/v1.35.12/bin/${process.platform}/ARCH/kubectl${end}`),
   );
 });
+
+test.skipIf(lacks(["Linux", process.platform === "linux"]))(
+  "kubectl can read the pipe of a `<(...)`",
+  async () => {
+    const { env } = machine("bad", "v1.35.0");
+    const shell = [Bun.which("bash")!, "-c", '"$@" apply -f <(echo manifest)', "bash"];
+    expect(await mustRun([...shell, ...command], { env })).toContain("manifest");
+  },
+);
 
 test("a kubectl within one minor version is used as it is", async () => {
   expect(await machine("bad", "v1.34.2").run("get")).toMatchObject({

@@ -13,6 +13,7 @@ import {
 import { chownInUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { writeAtomic } from "../../platform/files.ts";
+import { inheritedDescriptors } from "../../platform/runtime/inherited-descriptors.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import {
   type ClusterSelector,
@@ -122,10 +123,11 @@ export default command({
     return kubectl ? kubectlCandidates(kubectl.path, args, env) : { list: [] };
   },
   async run(values, args) {
+    const inherited = inheritedDescriptors();
     const { version, env } = await select(values, args);
     const kubectl = await findKubectl(version, (line) => process.stderr.write(`${line}\n`));
     // Replace this process, so that kubectl directly controls the terminal, receives signals and
     // sets the exit code.
-    runtime.execve(kubectl, ["kubectl", ...args], env);
+    runtime.execve(kubectl, ["kubectl", ...args], env, inherited);
   },
 });

@@ -12,7 +12,6 @@ test.each([
   ["kube-scheduler", true],
   ["kubun up --detach", false],
   ["kubun up --help", false],
-  ["kubun up --config /dev/fd/63", false],
   ["kubun node --index=0", false],
   ["kubun status", false],
 ])("whether `%s` restarts with a limit on the heap's growth is %p", (line, isLimited) => {

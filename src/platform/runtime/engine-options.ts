@@ -1,6 +1,7 @@
 // Options that a runtime reads from the environment when it starts.
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
+import { inheritedDescriptors } from "./inherited-descriptors.ts";
 import { isDeno, runtime } from "./runtime.ts";
 
 /**
@@ -58,9 +59,7 @@ export function engineOptionsFor(
   env: Readonly<Record<string, string | undefined>>,
 ): Readonly<Record<string, string>> {
   const [command = "", first] = args;
-  // A restart would close the pipe of a `<(...)`.
-  if (first === "--help" || args.some((argument) => /\/(dev|proc\/self)\/fd\//.test(argument)))
-    return {};
+  if (first === "--help") return {};
   if (command === "check") return checkEngineOptions;
   // envtest's etcd also runs the API server.
   if (env.KUBUN_ENVTEST) return command === "etcd" ? shortLivedEngineOptions : {};
@@ -100,8 +99,7 @@ const commandLine = (): string[] =>
 export function restartWithEngineOptions(options: Readonly<Record<string, string>>): void {
   if (process.platform !== "linux" || Object.keys(options).every((name) => name in process.env))
     return;
-  runtime.execve(process.execPath, commandLine(), {
-    ...options,
-    ...process.env,
-  });
+  const env = { ...options, ...process.env };
+  // Deno leaves inherited descriptors as they are, and has many of its own.
+  runtime.execve(process.execPath, commandLine(), env, isDeno ? [] : inheritedDescriptors());
 }

@@ -13,15 +13,17 @@ import { freePorts } from "../../../src/testing/ports.ts";
 import { until } from "../../../src/testing/until.ts";
 
 test.skipIf(lacks(["Linux", process.platform === "linux"]))(
-  "a link named etcd keeps its process name, and its environment overrides a heap option",
+  "a link named etcd keeps its process name and inherited lock, and its environment overrides a heap option",
   async () => {
     await using cleanup = new AsyncDisposableStack();
     const dir = mkdtempSync(join(tmpdir(), "kubun-heap-"));
     cleanup.defer(() => rmSync(dir, { recursive: true }));
     symlinkSync(executable, join(dir, "etcd"));
     const [client, peer] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
+    const lock = join(dir, "lock");
     const etcd = Bun.spawn(
       [
+        ...["sh", "-c", 'exec 9>"$0" && flock 9 && exec "$@"', lock],
         join(dir, "etcd"),
         `--data-dir=${dir}/data`,
         `--listen-client-urls=${client}`,
@@ -38,6 +40,7 @@ test.skipIf(lacks(["Linux", process.platform === "linux"]))(
       isRetriable: () => true,
     });
     expect(readFileSync(`/proc/${etcd.pid}/comm`, "utf8")).toBe("etcd\n");
+    expect(Bun.spawnSync(["flock", "--nonblock", lock, "true"]).exitCode).toBe(1);
     const found = Object.keys(heapOptions).map((name) => [name, envVarOf(etcd.pid, name)]);
     expect(Object.fromEntries(found)).toEqual({ ...heapOptions, BUN_JSC_gcMaxHeapSize: "0" });
   },

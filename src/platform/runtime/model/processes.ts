@@ -89,8 +89,16 @@ export interface Processes {
   spawnWithChannel(argv: readonly string[], options: ChannelOptions): number;
   /** Whether the runtime has yet to reap this child, after some turns of the event loop. */
   awaitsChild(pid: number): boolean;
-  /** Replaces this process, as execve(2) does. */
-  execve(program: string, argv: readonly string[], env: Environment): never;
+  /**
+   * Replaces this process, as execve(2) does.
+   * @param kept descriptors above 2 that stay open; only on Linux
+   */
+  execve(
+    program: string,
+    argv: readonly string[],
+    env: Environment,
+    kept?: readonly number[],
+  ): never;
   /** Finds an executable in `path`, a list of directories with colons between them. */
   which(name: string, path: string): string | undefined;
   /** Calls `listener` when a write to stdout or stderr fails. The write then never throws. */

@@ -17,6 +17,7 @@ import { createSecureContext } from "node:tls";
 import { issueCertificate } from "../../crypto/certificate.ts";
 import { cstring, errno, libc, ptr } from "../../ffi.ts";
 import { directFetch } from "../../http/direct-fetch.ts";
+import { inheritedDescriptors } from "../inherited-descriptors.ts";
 import type {
   ClientTlsOptions,
   Listener,
@@ -237,6 +238,7 @@ function ownCommand(mode: keyof typeof childModes): string[] {
 
 const childModes = {
   exec: () => runtime.execve("/bin/sh", ["name", "-c", 'echo "$0 $$ $A"'], { A: "value" }),
+  keep: () => runtime.execve("/bin/sh", ["sh", "-c", "cat <&7"], {}, inheritedDescriptors()),
   write() {
     runtime.onOutputError(process.stderr, (error) =>
       console.log((error as NodeJS.ErrnoException).code),
@@ -320,6 +322,12 @@ const processes = {
   async "execve replaces the process"() {
     const child = runtime.spawn(ownCommand("exec"), piped);
     assert.equal(await read(child.stdout), `name ${child.pid} value\n`);
+  },
+
+  async "execve can keep an inherited descriptor"() {
+    const script = 'echo kept | "$@" 7<&0 </dev/null';
+    const child = runtime.spawn(["sh", "-c", script, "sh", ...ownCommand("keep")], piped);
+    assert.equal(await read(child.stdout), "kept\n");
   },
 
   async "a write to a full stderr is an event, and so is the next"() {

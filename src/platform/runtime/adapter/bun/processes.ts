@@ -1,4 +1,6 @@
 import type { Input, Processes } from "../../model/processes.ts";
+import { execveSignatures, libcExecve } from "../libc-execve.ts";
+import { bunNative } from "./native.ts";
 
 const inputOf = (sink: Bun.FileSink): Input => ({
   async write(chunk) {
@@ -66,7 +68,15 @@ export const bunProcesses: Processes = {
   // Bun polls the pidfds of its children in every turn.
   awaitsChild: () => false,
 
-  execve: (program, argv, env) => process.execve!(program, argv, env),
+  execve(program, argv, env, kept = []) {
+    // Bun's own closes all descriptors above 2. It still reports a failure, by failing again.
+    if (kept.length > 0) {
+      // musl's loader takes glibc's name for itself.
+      const libc = bunNative.dlopen("libc.so.6", execveSignatures);
+      libcExecve(libc, bunNative.addressOf, program, argv, env, kept);
+    }
+    return process.execve!(program, argv, env);
+  },
 
   which: (name, path) => Bun.which(name, { PATH: path }) ?? undefined,
 

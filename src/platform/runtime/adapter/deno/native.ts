@@ -1,5 +1,6 @@
 import type { SocketConstructorOpts } from "node:net";
 import type { Functions, Native, Signature } from "../../model/native.ts";
+import { execveSignatures } from "../libc-execve.ts";
 import type { ForeignFunction } from "./api.ts";
 import { net, util } from "./modules.ts";
 
@@ -47,17 +48,15 @@ function bindLibc() {
   return {
     errno: (): number => readInt32(location[errnoLocation]!()!),
     ...dlopen(libcName(), {
+      ...execveSignatures,
       access: { args: ["ptr", "i32"], returns: "i32" },
       close: { args: ["i32"], returns: "i32" },
       connect: { args: ["i32", "ptr", "u32"], returns: "i32" },
       inet_pton: { args: ["i32", "ptr", "ptr"], returns: "i32" },
-      execve: { args: ["ptr", "ptr", "ptr"], returns: "i32" },
       getsockopt: { args: ["i32", "i32", "i32", "ptr", "ptr"], returns: "i32" },
-      // These two are variadic, so these bindings work only on Linux.
-      fcntl: { args: ["i32", "i32", "i32"], returns: "i32" },
+      // This is variadic, so the binding works only on Linux.
       ioctl: { args: ["i32", "u64", "ptr"], returns: "i32" },
       posix_openpt: { args: ["i32"], returns: "i32" },
-      signal: { args: ["i32", "ptr"], returns: "ptr" },
       socketpair: { args: ["i32", "i32", "i32", "ptr"], returns: "i32" },
     }),
   };

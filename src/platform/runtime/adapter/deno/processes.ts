@@ -4,6 +4,7 @@ import { closeSync, constants, openSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import type { Child, Input, Processes } from "../../model/processes.ts";
+import { libcExecve } from "../libc-execve.ts";
 import { childProcess, os, stream } from "./modules.ts";
 import { addressOf, check, checkAccess, libc, systemError } from "./native.ts";
 
@@ -101,17 +102,6 @@ const IN_TERMINAL = 'exec "$@" <>"$0"';
 const AF_UNIX = 1;
 const SOCK_STREAM = 1;
 const SOCK_CLOEXEC = 0o2000000;
-const SIGPIPE = 13;
-
-/** A NULL-terminated array of C strings. `strings` must be kept until it has been read. */
-function stringArray(texts: readonly string[]): { pointers: BigUint64Array; strings: Buffer[] } {
-  const strings = texts.map((text) => Buffer.from(`${text}\0`));
-  const pointers = BigUint64Array.from([...strings.map((bytes) => BigInt(addressOf(bytes))), 0n]);
-  return { pointers, strings };
-}
-
-/** Keeps the arguments of execve from being collected. */
-const retained: unknown[] = [];
 
 const children = new Set<ChildProcess>();
 
@@ -194,24 +184,9 @@ export const denoProcesses: Processes = {
 
   awaitsChild: (pid) => [...children].some((child) => child.pid === pid),
 
-  execve(program, argv, env) {
-    const variables = Object.entries(env).flatMap(([name, value]) =>
-      value === undefined ? [] : `${name}=${value}`,
-    );
-    const path = stringArray([program]);
-    const args = stringArray(argv);
-    const environment = stringArray(variables);
-    retained.push(path, args, environment);
-    // Deno ignores SIGPIPE, and the new program would inherit that.
-    const before = libc().signal(SIGPIPE, null);
-    libc().execve(
-      Number(path.pointers[0]),
-      addressOf(args.pointers),
-      addressOf(environment.pointers),
-    );
-    const errno = libc().errno();
-    libc().signal(SIGPIPE, before);
-    throw systemError(`execve ${program}`, errno);
+  execve(program, argv, env, kept) {
+    libcExecve(libc(), addressOf, program, argv, env, kept);
+    throw systemError(`execve ${program}`, libc().errno());
   },
 
   which,
