@@ -142,7 +142,8 @@ for (const [title, commit, roles, needs] of [
         const names = await sh(`kubectl get ${kinds} -A -o name
           kubectl get pods -n kube-system -o jsonpath='{range .items[*]}{.spec.containers[0].image} {.status.phase}{"\\n"}{end}'
           kubun hosts exec --name kind kind-control-plane -- find /etc/kubernetes -type f`);
-        return names.split("\n").sort();
+        // An upgraded cluster keeps the names of its metrics Services, which lack this prefix.
+        return names.replaceAll("service/kubun-", "service/").split("\n").sort();
       }
 
       host.install(release.program);
