@@ -4,7 +4,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { useObject } from "../client/objects.ts";
-import type { Row } from "../client/watch-table.ts";
+import type { Row } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel, keyName } from "../ui/keys.ts";
 import { toast } from "../ui/open-work.ts";

@@ -1,31 +1,12 @@
 // Tables of objects with the columns that kubectl shows, kept up to date by a watch.
 
 import { backend } from "../model/backend.ts";
-import type { Filterable } from "../model/filter.ts";
+import type { ColumnDefinition, Row } from "../model/cells.ts";
 import { type Kind, pathOf } from "../model/kind.ts";
 import { ApiError, getJson, jsonLines, pause, stream } from "./api.ts";
 
-export interface Column {
-  name: string;
-  type: string;
-  description: string;
-  /** 0 for the columns that kubectl shows without -o wide. */
-  priority: number;
-}
-
-export interface Row extends Filterable {
-  uid: string;
-  name: string;
-  namespace: string;
-  /** Milliseconds since the epoch. */
-  createdAt: number;
-  /** When the row was received, in milliseconds since the epoch. */
-  receivedAt: number;
-  cells: readonly unknown[];
-}
-
 export interface Table {
-  columns: readonly Column[];
+  columns: readonly ColumnDefinition[];
   rows: ReadonlyMap<string, Row>;
   /** More pages of the list are still to be loaded. */
   loading: boolean;
@@ -45,7 +26,7 @@ interface Metadata {
 interface TableResponse {
   metadata: { resourceVersion?: string; continue?: string };
   /** null after the first event of a watch. */
-  columnDefinitions?: Column[] | null;
+  columnDefinitions?: ColumnDefinition[] | null;
   rows?: { cells: unknown[]; object: { metadata: Metadata } }[];
 }
 
@@ -62,7 +43,7 @@ const pageSizes = [200, 5000];
 const RETRY_DELAY = 2000;
 
 /** kubectl prints this column first. Here it is second, so that the name stays visible. */
-const namespaceColumn: Column = {
+const namespaceColumn: ColumnDefinition = {
   name: "Namespace",
   type: "string",
   description: "The namespace of the object.",
@@ -77,14 +58,9 @@ const insertSecond = <T>(all: readonly T[], one: T): T[] => [
 function rowOf(
   { cells: serverCells, object: { metadata } }: NonNullable<TableResponse["rows"]>[number],
   showNamespace: boolean,
-  columns: readonly Column[],
 ): Row {
   const { uid = "", name = "", namespace = "", creationTimestamp = "", labels = {} } = metadata;
   const cells = showNamespace ? insertSecond(serverCells, namespace) : serverCells;
-  const namedCells = columns.map(({ name: column }, i) => [
-    column.replaceAll(" ", "-").toLowerCase(),
-    String(cells[i]).toLowerCase(),
-  ]);
   return {
     uid: uid || `${namespace}/${name}`,
     name,
@@ -93,8 +69,6 @@ function rowOf(
     receivedAt: backend.now(),
     cells,
     labels,
-    cellsByColumn: Object.fromEntries(namedCells),
-    filterText: [...cells, ...Object.entries(labels).flat()].join("\n").toLowerCase(),
   };
 }
 
@@ -106,7 +80,7 @@ export async function watchTable(
   onChange: (table: Table) => void,
 ): Promise<void> {
   const showNamespace = kind.namespaced && !namespace;
-  let columns: readonly Column[] = [];
+  let columns: readonly ColumnDefinition[] = [];
   let rows = new Map<string, Row>();
   let isScheduled = false;
   let state: Pick<Table, "loading" | "problem"> = { loading: true };
@@ -126,8 +100,7 @@ export async function watchTable(
     const definitions = response.columnDefinitions ?? [];
     if (definitions.length > 0)
       columns = showNamespace ? insertSecond(definitions, namespaceColumn) : definitions;
-    for (const row of found.map((one) => rowOf(one, showNamespace, columns)))
-      into.set(row.uid, row);
+    for (const row of found.map((one) => rowOf(one, showNamespace))) into.set(row.uid, row);
   };
   const path = pathOf(kind, namespace);
 
@@ -169,8 +142,7 @@ export async function watchTable(
         version;
       if (event.type === "BOOKMARK") continue;
       if (event.type === "DELETED")
-        for (const row of event.object.rows ?? [])
-          rows.delete(rowOf(row, showNamespace, columns).uid);
+        for (const row of event.object.rows ?? []) rows.delete(rowOf(row, showNamespace).uid);
       else addRows(event.object, rows);
       scheduleUpdate({ loading: false });
     }

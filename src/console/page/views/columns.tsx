@@ -1,7 +1,7 @@
 /** @jsxImportSource preact */
 // The visible columns of a kind. They default to kubectl's.
 import { useMemo, useState } from "preact/hooks";
-import type { Column } from "../client/watch-table.ts";
+import type { Column } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 
 const keyOf = (kind: Kind) => `kubun-columns ${kind.id}`;

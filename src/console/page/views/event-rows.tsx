@@ -1,16 +1,16 @@
 /** @jsxImportSource preact */
 // The list of events, whose messages are too long for rows of one line.
 import { useState } from "preact/hooks";
-import type { Column, Row } from "../client/watch-table.ts";
+import type { Column, Row } from "../model/cells.ts";
 import { ObjectLink } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 import { ScrollArea } from "../ui/scroll-area.tsx";
-import { cellText, type RowsProps, SortButton, sortOrder } from "./cells.tsx";
+import { type RowsProps, SortButton, sortOrder } from "./cells.tsx";
 
 const PAGE_SIZE = 200;
 
 function Cell({ column, row, i, now }: { column: Column; row: Row; i: number; now: number }) {
-  const text = cellText(column, row, i, now);
+  const text = column.textOf(row, now);
   if (column.name === "Object") {
     const [kind, ...name] = text.split("/");
     return <ObjectLink to={{ kind, name: name.join("/") }} namespace={row.namespace} withKind />;

@@ -3,7 +3,7 @@
 // browser lays out a whole <table> again for each added row.
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Column, Row } from "../client/watch-table.ts";
+import type { Column, Row } from "../model/cells.ts";
 import { INGRESSES } from "../model/endpoints.ts";
 import type { Kind } from "../model/kind.ts";
 import type { Tone } from "../model/text.ts";
@@ -11,7 +11,7 @@ import { Icon } from "../ui/icons.tsx";
 import { IngressHost } from "../ui/ingress-host.tsx";
 import { useKeys } from "../ui/keys.ts";
 import { linkTo } from "../ui/route.ts";
-import { cellText, cellTone, type RowsProps, SortButton, sortOrder } from "./cells.tsx";
+import { cellTone, type RowsProps, SortButton, sortOrder } from "./cells.tsx";
 import type { Selection } from "./selection.tsx";
 
 /** Pixels, as in the style sheet. */
@@ -256,11 +256,11 @@ function Cells({
           onChange={(event) => selection.mark([row], event.currentTarget.checked)}
         />
         <a href={link} tabIndex={-1}>
-          {cellText(name!.column, row, name!.i, now)}
+          {name!.column.textOf(row, now)}
         </a>
       </div>
       {others.map(({ column, i }) => {
-        const text = cellText(column, row, i, now);
+        const text = column.textOf(row, now);
         return (
           <div key={column.name} role="cell" class={text === "<none>" ? "soft" : toneAt(i)}>
             {column.name === "Status" && text ? (

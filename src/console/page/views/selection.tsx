@@ -6,7 +6,7 @@ import { type Action, actionForKey, deleteKeys } from "../actions/actions.tsx";
 import { DeleteAll } from "../actions/delete.tsx";
 import { RowActions } from "../actions/row-actions.tsx";
 import { followShortcut, shortcutsOf } from "../actions/shortcuts.ts";
-import type { Row } from "../client/watch-table.ts";
+import type { Row } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel } from "../ui/keys.ts";
 import { toast } from "../ui/open-work.ts";

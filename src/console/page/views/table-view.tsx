@@ -5,39 +5,21 @@ import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Usage } from "../../../api/rules/machines.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import { usePermissions } from "../client/permissions.ts";
-import { type Column, type Row, type Table, watchTable } from "../client/watch-table.ts";
+import { type Table, watchTable } from "../client/watch-table.ts";
+import { type ColumnDefinition, columnsOf, type Row, sortRows } from "../model/cells.ts";
 import { filterRows } from "../model/filter.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
 import { mebibytes, millicores } from "../model/text.ts";
 import { useNow } from "../ui/now.ts";
 import { Alert, FilterField } from "../ui/parts.tsx";
 import { saveListSettings, setQuery } from "../ui/route.ts";
-import { type Sorting, timeSortKey } from "./cells.tsx";
+import type { Sorting } from "./cells.tsx";
 import { ColumnPicker, useColumns } from "./columns.tsx";
 import { EventRows } from "./event-rows.tsx";
 import { Rows } from "./rows.tsx";
 import { SelectionBar, useSelection } from "./selection.tsx";
 
-const compare = new Intl.Collator(undefined, { numeric: true }).compare;
-
-function sorted(rows: Row[], columns: readonly Column[], { column, descending }: Sorting): Row[] {
-  const sign = descending ? -1 : 1;
-  const by = columns[column];
-  const sortKey = by && timeSortKey(by, column);
-  if (sortKey) {
-    const keys = new Map(rows.map((row) => [row, sortKey(row)]));
-    return rows.sort((a, b) =>
-      keys.get(a) === keys.get(b) ? 0 : sign * (keys.get(a)! - keys.get(b)!),
-    );
-  }
-  const byName = (a: Row, b: Row) => compare(a.namespace, b.namespace) || compare(a.name, b.name);
-  return rows.sort(
-    (a, b) =>
-      sign * compare(String(a.cells[column] ?? ""), String(b.cells[column] ?? "")) || byName(a, b),
-  );
-}
-
-const usageColumns: readonly Column[] = [
+const usageColumns: readonly ColumnDefinition[] = [
   {
     name: "CPU",
     type: "string",
@@ -79,10 +61,14 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
     return () => abortController.abort();
   }, [kind, namespace]);
 
-  const columns = useMemo(
-    () => (usage && table.columns.length > 0 ? [...table.columns, ...usageColumns] : table.columns),
-    [table.columns, usage !== undefined],
-  );
+  const { all, columns } = useMemo(() => {
+    const isMeasured = usage !== undefined && table.columns.length > 0;
+    const all = Array.from(table.rows.values(), (row) => (usage ? withUsage(row, usage) : row));
+    return {
+      all,
+      columns: columnsOf([...table.columns, ...(isMeasured ? usageColumns : [])], all),
+    };
+  }, [table, usage]);
   const sorting = {
     column: Math.max(
       0,
@@ -91,18 +77,14 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
     descending: sort.startsWith("-"),
   };
   const { rows: matching, problem: filterProblem } = useMemo(
-    () => filterRows([...table.rows.values()], filter),
-    [table, filter],
+    () => filterRows({ rows: all, columns, now }, filter),
+    // A filter can depend on ages.
+    [all, filter, filter && Math.floor(now / 10_000)],
   );
-  const rows = useMemo(
-    () =>
-      sorted(
-        usage ? matching.map((row) => withUsage(row, usage)) : [...matching],
-        columns,
-        sorting,
-      ),
-    [matching, usage, sort],
-  );
+  const rows = useMemo(() => {
+    const column = columns[sorting.column];
+    return column ? sortRows(matching, column, sorting.descending) : matching;
+  }, [matching, sort]);
   const total = table.rows.size;
   const [visibleColumns, setVisibleColumns] = useColumns(kind, columns);
   const createForbidden = usePermissions(kind, [create], namespace)(create);
