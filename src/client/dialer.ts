@@ -6,6 +6,7 @@ import type { ProxyServer } from "../platform/http/dial.ts";
 import { causeOfRequestError } from "../platform/http/request-error.ts";
 import { unlessAborted } from "../platform/time/wait.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
+import { http2Engine } from "../rpc/transport/http2-engine.ts";
 import { warnOnce } from "./check-arguments.ts";
 import type { Fetch, ProxySetting } from "./dial-options.ts";
 
@@ -38,7 +39,10 @@ export class Dialer implements Disposable {
           ? Promise.reject(this.#failure(error))
           : this.#bypass(error, connectDirectly),
     };
-    this.#http = new HttpClient({ http2: !http1, proxy: () => this.#proxy });
+    this.#http = new HttpClient({
+      http2: http1 ? undefined : http2Engine,
+      proxy: () => this.#proxy,
+    });
   }
 
   /** Identifies the connections that new requests use. */
@@ -47,8 +51,8 @@ export class Dialer implements Disposable {
   }
 
   /**
-   * Makes new requests open new connections, unless that has happened since `pool` was current. No
-   * engine can ping a connection, and Bun's would use a silent one forever.
+   * Makes new requests open new connections, unless that has happened since `pool` was current. An
+   * engine would use a silent connection forever.
    */
   abandon(pool: number): void {
     if (pool === this.pool) this.#http.close();

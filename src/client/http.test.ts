@@ -417,7 +417,7 @@ describe("more watches than Bun's fetch runs at a time", () => {
         ).value.object;
       const events = await Promise.all(Array.from({ length: WATCHES }, () => firstEvent(api)));
       expect(events.map(({ user }) => user)).toEqual(Array(WATCHES).fill("alice"));
-      if (proxy) expect(proxy.tunnels()).toBe(WATCHES);
+      if (proxy) expect(proxy.tunnels()).toBe(1);
       expect(await api.raw("/version")).toEqual({});
       await expect(
         firstEvent(new HttpTransport({ ...config, ca: testPki().ca, proxyUrl: proxy?.url })),

@@ -484,13 +484,8 @@ function stripManagedFields(object: unknown): void {
   if (metadata?.managedFields) (metadata as { managedFields?: unknown }).managedFields = undefined;
 }
 
-/** Bun's error codes for a pooled connection that the server has closed. */
-const closedConnectionCodes = new Set([
-  "ECONNRESET",
-  "ConnectionClosed",
-  "HTTP2GoAway",
-  "HTTP2RefusedStream",
-]);
+/** The engines' error codes for a connection that the server has closed. */
+const closedConnectionCodes = new Set(["ECONNRESET", "ConnectionClosed"]);
 
 function deleteBody(options?: DeleteOptions): string {
   return jsonSerializer.encodeObject({ kind: "DeleteOptions", apiVersion: "v1", ...options });

@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { lookup } from "../runtime/lookup.ts";
 import { unlessAborted } from "../time/wait.ts";
 import { connectVerified } from "../tls/connect.ts";
+import { keyPairError } from "../tls/key-pair.ts";
 import { hostOf, urlPort } from "../url-port.ts";
 import type { Field, Hop, TlsOptions } from "./request.ts";
 import { requestConnect, requestSocks } from "./tunnel.ts";
@@ -84,7 +85,10 @@ async function secured(
 ): Promise<Socket> {
   if (url.protocol !== "https:") return socket;
   const target = { host: hostOf(url), port: urlPort(url), socket, signal };
-  return await step(socket, connectVerified(target, { ...tls, protocols }), signal);
+  const verified = connectVerified(target, { ...tls, protocols }).catch((error: unknown) => {
+    throw keyPairError(tls ?? {}) ?? error;
+  });
+  return await step(socket, verified, signal);
 }
 
 async function connectToProxy({ proxy, tls }: Destination, signal: AbortSignal): Promise<Socket> {

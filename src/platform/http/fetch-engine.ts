@@ -1,24 +1,21 @@
-// Sends one request with Bun's `fetch`. BoringSSL's verdict on a server always comes first, and our
-// check sees only the leaf. So a request is sent only if both accept the server.
+// Sends one request in HTTP/1.1 with Bun's `fetch`. BoringSSL's verdict on a server always comes
+// first, and our check sees only the leaf. So a request is sent only if both accept the server.
 
-import type { TLSSocket } from "node:tls";
-import { encodePem } from "../crypto/x509/pem.ts";
 import { errorCode } from "../errors.ts";
-import { FetchSession, type SessionRequest } from "../runtime/adapter/bun/fetch.ts";
+import { FetchSession } from "../runtime/adapter/bun/fetch.ts";
 import { needsLookup, withResolvedAddress } from "../runtime/lookup.ts";
 import type { ClientTlsOptions } from "../runtime/model/sockets.ts";
 import { unlessAborted } from "../time/wait.ts";
 import { serverNameOf } from "../tls/connect.ts";
+import { keyPairError } from "../tls/key-pair.ts";
 import { usableCAs, verifyServer, withKnownIntermediates } from "../tls/verify.ts";
 import { CertificateError } from "../tls/x509/error.ts";
 import { hostOf, urlPort } from "../url-port.ts";
 import { type Destination, dial } from "./dial.ts";
 import { isRead } from "./redirects.ts";
-import { FETCH_BUDGET, fieldOf, type Hop, IDLE_TIMEOUT, type TlsOptions } from "./request.ts";
+import { FETCH_BUDGET, fieldOf, type Hop, IDLE_TIMEOUT } from "./request.ts";
 
 const PROBE_TIMEOUT = 10_000;
-/** Several servers can be behind one address, each with its own certificate. */
-const MAX_PINS = 16;
 
 /** The codes of BoringSSL's verdicts on a chain, and of ours. */
 const REFUSAL =
@@ -67,33 +64,15 @@ function withEndCallback(response: Response, hop: Hop, onEnd: () => void): Respo
   return new Response(new ReadableStream(source, { highWaterMark: 0 }), response);
 }
 
-/** For a client certificate that it cannot use, Bun says only that it opened no socket. */
-function keyPairError({ cert, key }: TlsOptions = {}): Error | undefined {
-  if (!cert || !key) return undefined;
-  const { createPrivateKey, X509Certificate } = process.getBuiltinModule("node:crypto");
-  try {
-    const isPair = new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
-    return isPair ? undefined : new Error("tls: private key does not match public key");
-  } catch (cause) {
-    return new Error("tls: failed to parse the client certificate or its key", { cause });
-  }
-}
-
 export class FetchEngine {
   readonly #destination: Destination;
   /** The options for BoringSSL. Undefined for plain HTTP. */
   readonly #tls: ClientTlsOptions | undefined;
   readonly #session: FetchSession;
-  #triesHttp2: boolean;
-  /** By each verified certificate of the server in PEM, when its chain expires. */
-  readonly #pins = new Map<string, number>();
-  /** `#tls` with the pins in place of the CAs, and when the first of them expires. */
-  #pinned: { tls: ClientTlsOptions; notAfter: number } | undefined;
-  #probing: Promise<void> | undefined;
   #active = 0;
   #isClosed = false;
 
-  constructor(destination: Destination, { keepAlive = true, http2 = false }) {
+  constructor(destination: Destination, { keepAlive = true }) {
     const { url, tls = {}, unix } = destination;
     const rejectUnauthorized = tls.rejectUnauthorized !== false;
     this.#destination = destination;
@@ -109,9 +88,9 @@ export class FetchEngine {
         allowPartialTrustChain: true,
       };
     }
-    const check = (leaf: Uint8Array): void => void this.#verify(leaf);
+    const check = (leaf: Uint8Array): void =>
+      void verifyServer(withKnownIntermediates(leaf), this.#tls!.serverName!, tls.ca);
     this.#session = new FetchSession(this.#tls, check, keepAlive ? IDLE_TIMEOUT : 0, unix);
-    this.#triesHttp2 = http2 && this.#tls !== undefined && !unix;
   }
 
   /** False if `fetch` would change the request, or could make it wait for others. */
@@ -145,11 +124,6 @@ export class FetchEngine {
     this.#session.close();
   }
 
-  #verify(leaf: Uint8Array): { notAfter: number } {
-    const chain = withKnownIntermediates(leaf);
-    return verifyServer(chain, this.#tls!.serverName!, this.#destination.tls?.ca);
-  }
-
   /** Bun's own lookup would block a thread that also does file I/O. */
   #sendByAddress(hop: Hop): Promise<Response> {
     const { url } = hop;
@@ -167,101 +141,18 @@ export class FetchEngine {
   #sendTo(url: string, hop: Hop): Promise<Response> {
     const { method, fields, body, signal } = hop;
     const init = { method, headers: fields, body, signal, decompress: decodesGzip(hop) };
-    return this.#triesHttp2 ? this.#negotiate(url, init) : this.#session.fetch(url, init);
-  }
-
-  async #negotiate(url: string, init: SessionRequest): Promise<Response> {
-    try {
-      const response = await this.#sendInHttp2(url, init);
-      return response ?? (await this.#session.fetch(url, init));
-    } catch (error) {
-      if (!(await this.#lacksHttp2(error, init))) throw error;
-      const response = await this.#session.fetch(url, init);
-      this.#triesHttp2 = false;
-      return response;
-    }
-  }
-
-  /**
-   * Bun offers only HTTP/2, and a server without it may fail the handshake over that. A connection
-   * that breaks after the request has the same code, so a second handshake tells the two apart.
-   */
-  async #lacksHttp2(error: unknown, { signal }: SessionRequest): Promise<boolean> {
-    if (errorCode(error) !== "EPROTO") return errorCode(error) === "HTTP2Unsupported";
-    const server = await this.#handshake(probeSignal(signal)).catch(() => undefined);
-    return server?.hasHttp2 === false;
-  }
-
-  /**
-   * Bun has no check of ours for HTTP/2. So BoringSSL gets the server's verified certificates in
-   * place of the CAs, and can accept no others. Returns undefined if that fails.
-   */
-  async #sendInHttp2(url: string, init: SessionRequest): Promise<Response | undefined> {
-    const tls = this.#tls!;
-    if (!tls.rejectUnauthorized) return await this.#session.fetch(url, init, tls);
-    for (const isRetry of [false, true]) {
-      if (this.#pinned && Date.now() > this.#pinned.notAfter) this.#updatePinned();
-      if (isRetry || !this.#pinned) {
-        this.#probing ??= this.#probe(url, init.signal).finally(() => {
-          this.#probing = undefined;
-        });
-        await unlessAborted(this.#probing, init.signal);
-      }
-      if (!this.#pinned) break;
-      try {
-        return await this.#session.fetch(url, init, this.#pinned.tls);
-      } catch (error) {
-        if (!isRefusal(error)) throw error;
-      }
-    }
-    return undefined;
-  }
-
-  #updatePinned(): void {
-    const pins = this.#pins;
-    for (const [pem, notAfter] of pins)
-      if (pins.size > MAX_PINS || Date.now() > notAfter) pins.delete(pem);
-    const tls = { ...this.#tls, ca: [...pins.keys()].join("") };
-    this.#pinned = pins.size > 0 ? { tls, notAfter: Math.min(...pins.values()) } : undefined;
-  }
-
-  /**
-   * Verifies the server's certificate on a connection that carries no request, and pins it. Never
-   * rejects: the request that follows reports the cause.
-   */
-  async #probe(url: string, aborted: Hop["signal"]): Promise<void> {
-    const pin = (leaf: Uint8Array): never => {
-      const { notAfter } = this.#verify(leaf);
-      this.#pins.set(encodePem("CERTIFICATE", Buffer.from(leaf)), notAfter);
-      this.#updatePinned();
-      throw new Error("the probe needs no request");
-    };
-    const signal = probeSignal(aborted);
-    await new FetchSession(this.#tls, pin, 0)
-      .fetch(new URL(url).origin, { signal })
-      .catch(async (error: unknown) => {
-        // A server that has only HTTP/2 ends a handshake that offers HTTP/1.1.
-        if (errorCode(error) === "EPROTO") pin((await this.#handshake(signal)).leaf);
-      })
-      .catch(() => undefined);
-  }
-
-  /** Verifies the server on a socket, and sends nothing. */
-  async #handshake(signal: AbortSignal): Promise<{ leaf: Uint8Array; hasHttp2: boolean }> {
-    const socket = (await dial(this.#destination, signal, ["h2", "http/1.1"])) as TLSSocket;
-    const server = {
-      leaf: socket.getPeerCertificate().raw,
-      hasHttp2: socket.alpnProtocol === "h2",
-    };
-    socket.destroy();
-    return server;
+    return this.#session.fetch(url, init);
   }
 
   /** `fetch` does not say why a handshake failed. Repeats it, to see if a certificate is the cause. */
   async #explain(error: unknown, { signal }: Hop): Promise<unknown> {
-    if (errorCode(error) === "FailedToOpenSocket") return keyPairError(this.#tls) ?? error;
+    // For a client certificate that it cannot use, Bun says only that it opened no socket.
+    if (errorCode(error) === "FailedToOpenSocket") return keyPairError(this.#tls ?? {}) ?? error;
     if (errorCode(error) !== "EPROTO" || !this.#tls) return error;
-    const cause = await this.#handshake(probeSignal(signal)).catch((cause: unknown) => cause);
+    const cause = await dial(this.#destination, probeSignal(signal)).then(
+      (socket) => void socket.destroy(),
+      (cause: unknown) => cause,
+    );
     return cause instanceof CertificateError ? cause : error;
   }
 }

@@ -6,11 +6,24 @@ import { FetchEngine, isRefusal } from "./fetch-engine.ts";
 import type { Hop } from "./request.ts";
 import { SocketEngine } from "./socket-engine.ts";
 
+export interface Http2Engine {
+  /** Resolves with undefined, and has sent nothing, if the server lacks HTTP/2. */
+  send(hop: Hop): Promise<Response | undefined>;
+  /** Closes each connection once it is idle. */
+  close(): void;
+}
+
+/** @param onHttp1 takes the connection on which the server has not chosen HTTP/2 */
+export type Http2EngineFactory = (
+  destination: Destination,
+  onHttp1: (socket: Socket) => void,
+) => Http2Engine;
+
 export interface RouteOptions {
   /** False closes each connection after its response. */
   readonly keepAlive?: boolean;
-  /** On Bun, uses HTTP/2 if the server has it. */
-  readonly http2?: boolean;
+  /** Uses HTTP/2 if a server with TLS has it. The engine is in rpc/transport/http2-engine.ts. */
+  readonly http2?: Http2EngineFactory | undefined;
   /**
    * On Bun, also checks the certificates that a server sends beside a leaf which needs none of them,
    * as Go does. `fetch` hides those, so the first request does not use it.
@@ -28,20 +41,27 @@ export class Route {
   readonly #destination: Destination;
   readonly #options: RouteOptions;
   readonly #sockets: SocketEngine;
-  /** It takes the least CPU time, but has a CONNECT client of its own, and only Bun has it. */
+  readonly #http2: Http2Engine | undefined;
+  /** It takes less CPU time than the sockets, but has a CONNECT client of its own, and only Bun has it. */
   readonly #fetch: FetchEngine | undefined;
   /** By performance.now(). */
   #avoidsFetchUntil = 0;
-  #hasSeenChain: boolean;
+  /** Until one has had a response: a socket is already open, or must show the whole chain. */
+  #needsSocket: boolean;
 
   constructor(destination: Destination, options: RouteOptions) {
-    const { url, proxy } = destination;
+    const { url, proxy, unix } = destination;
     this.#origin = url.origin;
     this.#destination = destination;
     this.#options = options;
     this.#sockets = new SocketEngine(destination, options.keepAlive ?? true);
+    if (url.protocol === "https:" && !unix)
+      this.#http2 = options.http2?.(destination, (socket) => {
+        this.#sockets.adopt(socket);
+        this.#needsSocket = true;
+      });
     if (isBun && !proxy && !options.send) this.#fetch = new FetchEngine(destination, options);
-    this.#hasSeenChain = !options.checksExtraCertificates || url.protocol !== "https:";
+    this.#needsSocket = options.checksExtraCertificates === true && url.protocol === "https:";
   }
 
   /** Requests share connections only if they have the same trust, identity and way to the server. */
@@ -64,7 +84,9 @@ export class Route {
     hop.signal?.throwIfAborted();
     if (this.#options.send)
       return await this.#options.send(hop, (alpn) => dial(this.#destination, hop.signal, alpn));
-    const prefersFetch = this.#hasSeenChain && performance.now() >= this.#avoidsFetchUntil;
+    const inHttp2 = this.#http2 && (await this.#http2.send(hop));
+    if (inHttp2) return inHttp2;
+    const prefersFetch = !this.#needsSocket && performance.now() >= this.#avoidsFetchUntil;
     if (!prefersFetch || !this.#fetch?.canSend(hop)) return await this.#sendOnSocket(hop);
     try {
       return await this.#fetch.send(hop);
@@ -80,13 +102,14 @@ export class Route {
   }
 
   close(): void {
+    this.#http2?.close();
     this.#fetch?.close();
     this.#sockets.close();
   }
 
   async #sendOnSocket(hop: Hop): Promise<Response> {
     const response = await this.#sockets.send(hop);
-    this.#hasSeenChain = true;
+    this.#needsSocket = false;
     return response;
   }
 }

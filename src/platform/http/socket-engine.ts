@@ -148,6 +148,11 @@ export class SocketEngine {
     return await connection.send({ ...hop, target, fields }, onIdle);
   }
 
+  /** Keeps a verified socket for the next request. */
+  adopt(socket: Socket): void {
+    this.#onIdle(new Connection(socket));
+  }
+
   close(): void {
     this.#keepsAlive = false;
     for (let idle = this.#takeIdle(); idle; idle = this.#takeIdle()) idle.socket.destroy();

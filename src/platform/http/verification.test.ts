@@ -6,6 +6,7 @@ import { createServer as createHttpServer } from "node:http";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import { promisify } from "node:util";
+import { http2Engine } from "../../rpc/transport/http2-engine.ts";
 import { until } from "../../testing/until.ts";
 import { connectTls } from "../sockets.ts";
 import { type BuiltChain, build } from "../tls/testing/chains.ts";
@@ -70,11 +71,11 @@ function calling(optionsFor: (server: Server) => HttpClientOptions = () => ({}))
   };
 }
 
-const overHttp2 = calling(() => ({ http2: true }));
+const overHttp2 = calling(() => ({ http2: http2Engine }));
 
 const ways: Readonly<Record<string, Call>> = {
   fetch: calling(),
-  "fetch with HTTP/2": overHttp2,
+  "the HTTP/2 engine": overHttp2,
   "a proxy": calling(({ proxy }) => ({ proxy: () => ({ url: proxy }) })),
   "the socket engine": calling(() => ({
     send: async (hop, connect) => new Connection(await connect(["http/1.1"])).send(hop),
@@ -134,7 +135,7 @@ describe.each(Object.entries(ways))("%s", (_, call) => {
   });
 });
 
-test.each(["fetch", "fetch with HTTP/2", "the socket engine", "a socket"])(
+test.each(["fetch", "the HTTP/2 engine", "the socket engine", "a socket"])(
   "%s names the keyUsage that BoringSSL refuses, and the remedy",
   async (way) => {
     const chain = serverChain("a keyUsage without digitalSignature");
@@ -165,14 +166,13 @@ test("a server without HTTP/1.1 gets HTTP/2", async () => {
   expect(await overHttp2(server, chain)).toBe("2.0");
 });
 
-test("a server with an intermediate gets HTTP/2 once that is known", async () => {
+test("a server with an intermediate gets HTTP/2", async () => {
   const chain = serverChain("an intermediate");
   using server = await serve(chain);
-  await overHttp2(server, chain);
   expect(await overHttp2(server, chain)).toBe("2.0");
 });
 
-test.each(["fetch", "fetch with HTTP/2", "a proxy"])(
+test.each(["fetch", "the HTTP/2 engine", "a proxy"])(
   "%s does not reuse a connection that was not verified for a request that must be",
   async (way) => {
     const chain = serverChain("another CA");
@@ -183,13 +183,16 @@ test.each(["fetch", "fetch with HTTP/2", "a proxy"])(
   },
 );
 
-test.each(["fetch", "fetch with HTTP/2", "a proxy"])(
+test.each(["fetch", "the HTTP/2 engine", "a proxy"])(
   "%s leaves no connection open after close",
   async (way) => {
     const chain = serverChain("a plain leaf");
     using server = await serve(chain);
     const proxy = way === "a proxy" ? () => ({ url: server.proxy }) : undefined;
-    const client = new HttpClient({ http2: way.includes("HTTP/2"), proxy });
+    const client = new HttpClient({
+      http2: way.includes("HTTP/2") ? http2Engine : undefined,
+      proxy,
+    });
     const tls = { ca: chain.ca, serverName: chain.host };
     await (await client.fetch(`https://${host}:${server.port}/`, { tls })).text();
     expect(await server.connections()).toBeGreaterThan(0);
@@ -221,7 +224,7 @@ test("a POST is not sent again in HTTP/1.1 if its connection in HTTP/2 is corrup
     resources.defer(() => each.close());
   }
   const url = `https://${host}:${(relay.address() as AddressInfo).port}/`;
-  using client = new HttpClient({ http2: true });
+  using client = new HttpClient({ http2: http2Engine });
   await expect(client.fetch(url, { method: "POST", tls: { ca, serverName } })).rejects.toThrow();
   expect(requests).toBe(1);
 });

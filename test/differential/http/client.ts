@@ -6,6 +6,7 @@ import { httpGet } from "../../../src/kubelet/probes/http-get.ts";
 import { HttpClient } from "../../../src/platform/http/client.ts";
 import { FETCH_BUDGET } from "../../../src/platform/http/request.ts";
 import { addHostAliases } from "../../../src/platform/runtime/lookup.ts";
+import { http2Engine } from "../../../src/rpc/transport/http2-engine.ts";
 import { hostNames, type Job, type Results } from "./cases.ts";
 
 const TIMEOUT = 20_000;
@@ -26,7 +27,10 @@ async function probe({ id, probe }: Job): Promise<string> {
 async function perform(job: Job): Promise<string[]> {
   const { id, ca, http2, proxy, requests } = job;
   if (!requests) return [await probe(job).catch(() => "error")];
-  const client = new HttpClient({ http2, proxy: () => (proxy ? { url: proxy } : undefined) });
+  const client = new HttpClient({
+    http2: http2 ? http2Engine : undefined,
+    proxy: () => (proxy ? { url: proxy } : undefined),
+  });
   const results: string[] = [];
   for (const { url, headers, repeated = [], ...request } of requests) {
     const signal = AbortSignal.timeout(TIMEOUT);

@@ -2,7 +2,7 @@
 // It compares what the caller gets, and every request that the servers see.
 //
 // @peers deno
-// @reads src/platform/http/ src/platform/tls/ src/platform/runtime/ src/kubelet/probes/ test/differential/http/
+// @reads src/platform/http/ src/platform/tls/ src/platform/runtime/ src/rpc/transport/ src/kubelet/probes/ test/differential/http/
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -78,9 +78,6 @@ async function jobsOf(servers: Servers): Promise<Job[]> {
   return jobs;
 }
 
-/** Bun decodes the API client's short responses itself, and returns as much as there is. */
-const LEFT_TO_THE_PARSER = "HTTP/2: gzip that is cut";
-
 type Outcomes = Record<string, { results: string[]; seen: string[] }>;
 
 describe.skipIf(lacks("go", "node"))("outgoing HTTP", () => {
@@ -112,9 +109,10 @@ describe.skipIf(lacks("go", "node"))("outgoing HTTP", () => {
   async function expectAsGo(command: string[], ...more: string[]): Promise<void> {
     const ours = await outcomesOf(command, ...more);
     const differences = Object.entries(ofGo)
-      .filter(([id, go]) => !Bun.deepEquals(ours[id], go) && id !== LEFT_TO_THE_PARSER)
+      .filter(([id, go]) => !Bun.deepEquals(ours[id], go))
       .map(([id, go]) => ({ id, go, kubun: ours[id] }));
     expect(differences).toEqual([]);
+    expect(servers.versions["HTTP/2: POST"]).toBe("2.0");
   }
 
   test("Go sends a redirected POST once, and nothing to an untrusted server", () => {
@@ -130,13 +128,11 @@ describe.skipIf(lacks("go", "node"))("outgoing HTTP", () => {
 
   test("Bun's fetch does as Go", async () => {
     await expectAsGo([process.execPath, "client.mjs"]);
-    expect(servers.versions["HTTP/2: POST"]).toBe("2.0");
   });
 
   test("the socket engine on Bun does as Go", async () => {
     using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
     await expectAsGo([process.execPath, "client.mjs"], `${silent.port}`);
-    expect(servers.versions["HTTP/2: POST"]).toBe("1.1");
   });
 
   test("the socket engine on Deno does as Go", () =>

@@ -4,8 +4,7 @@ import type { ClientTlsOptions } from "../../model/sockets.ts";
 
 type Tls = Omit<ClientTlsOptions, "protocols">;
 
-export interface SessionRequest
-  extends Pick<RequestInit, "method" | "headers" | "body" | "signal"> {
+interface SessionRequest extends Pick<RequestInit, "method" | "headers" | "body" | "signal"> {
   /** Whether Bun decodes the Content-Encoding. It leaves the header. */
   decompress?: boolean;
 }
@@ -14,7 +13,7 @@ export class FetchSession {
   readonly #session: Bun.FetchSession;
 
   /**
-   * @param check throws to refuse a server. Bun calls it once for each HTTP/1.1 connection, after
+   * @param check throws to refuse a server. Bun calls it once for each connection, after
    *   BoringSSL has accepted the chain and before the request is sent, and shows it only the leaf.
    * @param idleTimeout milliseconds, or 0 to close each connection after its response
    */
@@ -39,16 +38,13 @@ export class FetchSession {
     });
   }
 
-  /** @param http2 asks for HTTP/2. Then only BoringSSL judges the server, by these options. */
-  fetch(url: string, request: SessionRequest, http2?: Tls): Promise<Response> {
+  fetch(url: string, request: SessionRequest): Promise<Response> {
     const { method, headers, body, signal, decompress = false } = request;
     return this.#session.fetch(url, {
       method,
       headers,
       body,
       signal,
-      tls: http2,
-      protocol: http2 && "http2",
       proxy: false,
       redirect: "manual",
       decompress,

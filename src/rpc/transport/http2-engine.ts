@@ -1,0 +1,154 @@
+// The HTTP client's engine for HTTP/2. Requests share a connection until it has as many streams as
+// the server allows. docs/internals/http.md has the design.
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { type Destination, dial } from "../../platform/http/dial.ts";
+import { type Hop, IDLE_TIMEOUT } from "../../platform/http/request.ts";
+import type { Http2Engine, Http2EngineFactory } from "../../platform/http/route.ts";
+import { StaleConnection } from "../../platform/http/socket-engine.ts";
+import { backoffDelay } from "../../platform/time/backoff.ts";
+import { realClock, wait } from "../../platform/time/clock.ts";
+import { unlessAborted } from "../../platform/time/wait.ts";
+import type { ConnectionOptions } from "../http2/options.ts";
+import { type Http2Client, dial as startHttp2 } from "./client.ts";
+import { StreamError, sendOnStream } from "./http2-request.ts";
+
+const MiB = 1024 * 1024;
+/** The stream's window and the limit on headers are those of Go's client. */
+const limits: ConnectionOptions = {
+  streamWindow: 4 * MiB,
+  connectionWindow: 64 * MiB,
+  maxHeaderListSize: 10 * MiB,
+};
+
+/** How often a request is sent again that the server has refused or left out of its GOAWAY. */
+export const MAX_UNPROCESSED_RETRIES = 6;
+const retryBackoff = { initial: 10, max: 1000, factor: 2 };
+
+interface Pooled extends Http2Client {
+  readonly socket: Socket;
+  readonly idleTimer: ReturnType<typeof setTimeout>;
+  hasResponded: boolean;
+}
+
+/** An attempt to connect, which is aborted once no request waits for it. */
+interface Attempt {
+  readonly done: Promise<void>;
+  readonly abort: AbortController;
+  waiting: number;
+}
+
+class Engine implements Http2Engine {
+  readonly #destination: Destination;
+  readonly #onHttp1: (socket: Socket) => void;
+  readonly #connections = new Set<Pooled>();
+  #attempt: Attempt | undefined;
+  #lacksHttp2 = false;
+  #isClosed = false;
+
+  constructor(destination: Destination, onHttp1: (socket: Socket) => void) {
+    this.#onHttp1 = onHttp1;
+    this.#destination = destination;
+  }
+
+  async send(hop: Hop): Promise<Response | undefined> {
+    for (let retries = 0; ; retries++) {
+      let pooled = this.#withFreeStream();
+      for (; !pooled; pooled = this.#withFreeStream()) {
+        if (this.#lacksHttp2) return undefined;
+        await this.#connected(hop.signal);
+      }
+      const wasUsed = pooled.hasResponded;
+      try {
+        const sent = sendOnStream(pooled.connection, hop);
+        pooled.socket.ref();
+        const response = await sent;
+        pooled.hasResponded = true;
+        return response;
+      } catch (cause) {
+        if (!(cause instanceof StreamError)) throw cause;
+        if (!cause.isUnprocessed)
+          throw wasUsed && cause.code ? new StaleConnection("EOF", { cause }) : cause;
+        if (retries === MAX_UNPROCESSED_RETRIES) throw cause;
+      }
+      await wait(realClock, backoffDelay(retryBackoff, retries), hop.signal ?? undefined);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const pooled of this.#connections) closeIfIdle(pooled);
+  }
+
+  #withFreeStream(): Pooled | undefined {
+    for (const pooled of this.#connections)
+      if (pooled.connection.canOpen && pooled.socket.writable) return pooled;
+    return undefined;
+  }
+
+  async #connected(signal: Hop["signal"]): Promise<void> {
+    signal?.throwIfAborted();
+    if (!this.#attempt) {
+      const abort = new AbortController();
+      const done = this.#connect(abort.signal).finally(() => {
+        if (this.#attempt?.abort === abort) this.#attempt = undefined;
+      });
+      this.#attempt = { done, abort, waiting: 0 };
+    }
+    const attempt = this.#attempt;
+    attempt.waiting++;
+    try {
+      await unlessAborted(attempt.done, signal);
+    } finally {
+      if (--attempt.waiting === 0 && this.#attempt === attempt) {
+        this.#attempt = undefined;
+        attempt.abort.abort();
+      }
+    }
+  }
+
+  async #connect(signal: AbortSignal): Promise<void> {
+    const socket = (await dial(this.#destination, signal, ["h2", "http/1.1"])) as TLSSocket;
+    if (socket.alpnProtocol !== "h2") {
+      this.#lacksHttp2 = true;
+      return this.#onHttp1(socket);
+    }
+    let pooled: Pooled | undefined;
+    const address = { host: this.#destination.url.hostname, port: socket.remotePort ?? 0 };
+    const client = await startHttp2(address, {
+      ...limits,
+      signal,
+      connect: async () => socket,
+      streamEnded: (open) => open === 0 && pooled && this.#onIdle(pooled),
+    }).catch((cause: Error) => {
+      socket.destroy();
+      throw Object.assign(new Error(cause.message, { cause }), { code: "ECONNRESET" });
+    });
+    if (!client.connection.canOpen || !socket.writable) {
+      client.close();
+      throw Object.assign(new Error("the server accepts no requests"), { code: "ECONNRESET" });
+    }
+    const idleTimer = setTimeout(() => closeIfIdle(pooled!), IDLE_TIMEOUT).unref();
+    pooled = { ...client, socket, idleTimer, hasResponded: false };
+    this.#connections.add(pooled);
+    socket.unref().once("close", () => {
+      clearTimeout(idleTimer);
+      this.#connections.delete(pooled);
+    });
+  }
+
+  #onIdle(pooled: Pooled): void {
+    pooled.socket.unref();
+    // The connection is still handling the stream's last frame.
+    if (this.#isClosed) queueMicrotask(() => closeIfIdle(pooled));
+    else pooled.idleTimer.refresh();
+  }
+}
+
+function closeIfIdle({ connection, close }: Pooled): void {
+  if (connection.streams === 0) close();
+}
+
+/** For the option `http2` of an HttpClient. */
+export const http2Engine: Http2EngineFactory = (destination, onHttp1) =>
+  new Engine(destination, onHttp1);

@@ -1,0 +1,2 @@
+// The browser or the worker's runtime chooses the version of HTTP.
+export const http2Engine = undefined;
