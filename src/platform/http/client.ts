@@ -65,7 +65,9 @@ export class HttpClient implements Disposable {
         response = await this.#send(hop, options);
         const next = redirectOf(response, hop, first);
         if (!next || follows?.(next.url, first.url) === false)
-          return method === "HEAD" ? response : decoded(response, encodings);
+          return method === "HEAD"
+            ? response
+            : await decoded(response, encodings, duration === "short");
         hop = next;
         if (count === MAX_HOPS) throw new Error(`stopped after ${MAX_HOPS} redirects`);
         await response.body?.cancel();

@@ -8,12 +8,16 @@ const decoders = {
 
 export type Encoding = keyof typeof decoders;
 
+const CHUNK_BYTES = 256 * 1024;
+
 /**
  * Deno's DecompressionStream knows no zstd, and refuses gzip with several members. That of Node.js
  * 20 throws an uncaught error if data arrives after its reader has canceled.
  */
 function throughZlib(encoded: ReadableStream, encoding: Encoding): ReadableStream<Uint8Array> {
-  const decoder = process.getBuiltinModule("node:zlib")[decoders[encoding]]({ chunkSize: 1 << 18 });
+  const decoder = process
+    .getBuiltinModule("node:zlib")
+    [decoders[encoding]]({ chunkSize: CHUNK_BYTES });
   const output = decoder[Symbol.asyncIterator]();
   const input = encoded.getReader();
   const feed = async (): Promise<void> => {
@@ -34,13 +38,36 @@ function throughZlib(encoded: ReadableStream, encoding: Encoding): ReadableStrea
   });
 }
 
-/** Returns a response with any other encoding as it is. */
-export function decoded(response: Response, encodings: readonly Encoding[]): Response {
+async function gunzipWhole(response: Response): Promise<Uint8Array<ArrayBuffer>> {
+  const { gunzip } = process.getBuiltinModule("node:zlib");
+  const encoded = await response.arrayBuffer();
+  return await new Promise((resolve, reject) =>
+    gunzip(encoded, { chunkSize: CHUNK_BYTES }, (error, bytes) =>
+      error ? reject(error) : resolve(bytes),
+    ),
+  );
+}
+
+/**
+ * Returns a response with any other encoding as it is.
+ * @param isShort waits for the whole body, which takes much less CPU time than a stream
+ */
+export function decoded(
+  response: Response,
+  encodings: readonly Encoding[],
+  isShort: boolean,
+): Response | Promise<Response> {
   const name = response.headers.get("content-encoding")?.toLowerCase();
   const encoding = name && encodings.find((each) => each === name);
   if (!encoding || !response.body || response.headers.get("content-length") === "0")
     return response;
-  const result = new Response(throughZlib(response.body, encoding), response);
+  if (isShort && encoding === "gzip")
+    return gunzipWhole(response).then((body) => withBody(response, body));
+  return withBody(response, throughZlib(response.body, encoding));
+}
+
+function withBody(response: Response, body: BodyInit): Response {
+  const result = new Response(body, response);
   result.headers.delete("content-encoding");
   result.headers.delete("content-length");
   return result;
