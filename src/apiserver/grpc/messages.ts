@@ -61,6 +61,9 @@ const pageResponse = (page: ListPage): PreparedMessage =>
     for (const item of page.items.toReversed()) writer.nested(1, () => writeObject(writer, item));
   });
 
+/** A longer list takes too long to copy and compress on the main thread. */
+const MAX_JOINED_LIST_BYTES = 4 * 1024 * 1024;
+
 export function listResponse(
   codec: ObjectCodec,
   list: Uint8Array | SplitList,
@@ -77,11 +80,17 @@ export function listResponse(
   const parts: Uint8Array[] = [];
   for (const item of list.items) {
     const length = lengthOf(item);
-    if (!headsByLength.has(length)) headsByLength.set(length, headOf(length));
-    parts.push(headsByLength.get(length)!, ...item);
+    let head = headsByLength.get(length);
+    if (!head) {
+      head = headOf(length);
+      headsByLength.set(length, head);
+    }
+    parts.push(head);
+    for (const part of item) parts.push(part);
   }
   parts.push(pageResponse(codec.list(list.withoutItems)).bytes);
-  return new LongMessage(parts);
+  const whole = new LongMessage(parts);
+  return whole.length > MAX_JOINED_LIST_BYTES ? whole : new PreparedMessage(whole.joined());
 }
 
 export const deleteResponse = (isPending: boolean, object: EncodedObject): PreparedMessage =>

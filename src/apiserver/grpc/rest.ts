@@ -70,9 +70,6 @@ interface RestResult {
   incoming: Incoming;
 }
 
-/** A longer list takes too long to copy and compress on the main thread. */
-const MAX_JOINED_LIST_BYTES = 4 * 1024 * 1024;
-
 /** A placeholder, because fetch needs absolute URLs. */
 const ORIGIN = "http://apiserver";
 
@@ -124,15 +121,13 @@ export class RestBridge {
     );
   }
 
-  /** Like `request`, but returns a long list without copying its items. */
+  /** Like `request`, but returns the cached bytes of the items, so that nothing has to find them again. */
   async list(context: Caller, request: RestRequest): Promise<Uint8Array | SplitList> {
     const result = await this.#request(context, { ...request, path: withoutPretty(request.path) });
     const { reply } = result;
     if (!(reply instanceof Reply && reply.splitList && Array.isArray(reply.payload)))
       return this.#readBody(result);
-    const length = lengthOf(reply.payload);
-    if (length <= MAX_JOINED_LIST_BYTES) return this.#readBody(result);
-    result.done(length);
+    result.done(lengthOf(reply.payload));
     return reply.splitList();
   }
 
