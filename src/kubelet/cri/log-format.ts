@@ -30,22 +30,48 @@ function parseDockerLine(line: Buffer): LogLine | undefined {
   return { time, stream, partial, content: Buffer.from(partial ? log : log.slice(0, -1)) };
 }
 
-/** Parses a line without its newline. Returns undefined if it is malformed. */
-export function parseLogLine(line: Buffer): LogLine | undefined {
-  if (line[0] === OPENING_BRACE) return parseDockerLine(line);
-  const a = line.indexOf(SPACE);
-  const b = a < 0 ? -1 : line.indexOf(SPACE, a + 1);
-  if (b < 0) return undefined;
-  const stream = line.toString("latin1", a + 1, b);
-  if (stream !== "stdout" && stream !== "stderr") return undefined;
-  const c = line.indexOf(SPACE, b + 1);
-  const tags = line.toString("latin1", b + 1, c < 0 ? line.length : c);
+const TAG_P = 0x50;
+const streamFields = (["stdout", "stderr"] as const).map(
+  (stream) => [stream, Buffer.from(` ${stream} `)] as const,
+);
+const STREAM_FIELD_BYTES = " stdout ".length;
+/** conmon writes the UTC time zone so, and containerd as "Z". */
+const UTC_OFFSET = Buffer.from("+00:00");
+
+function hasAt(data: Buffer, at: number, bytes: Buffer): boolean {
+  for (let i = 0; i < bytes.length; i++) if (data[at + i] !== bytes[i]) return false;
+  return true;
+}
+
+/** Returns `end` if there is none. */
+function nextSpace(data: Buffer, start: number, end: number): number {
+  let at = start;
+  while (at < end && data[at] !== SPACE) at++;
+  return at;
+}
+
+/**
+ * Parses a line without its newline. Returns undefined if it is malformed. It compares bytes, because
+ * a string for each field would take most of the time of `kubectl logs`.
+ */
+function parseRecord(data: Buffer, start: number, end: number): LogLine | undefined {
+  if (data[start] === OPENING_BRACE) return parseDockerLine(data.subarray(start, end));
+  const timeEnd = nextSpace(data, start, end);
+  const tagsStart = timeEnd + STREAM_FIELD_BYTES;
+  const stream = streamFields.find((field) => hasAt(data, timeEnd, field[1]))?.[0];
+  if (!stream || tagsStart > end) return undefined;
+  const tagsEnd = nextSpace(data, tagsStart, end);
+  const zoneStart = timeEnd - UTC_OFFSET.length;
   return {
-    // conmon writes the UTC time zone as "+00:00", and containerd as "Z".
-    time: line.toString("latin1", 0, a).replace("+00:00", "Z"),
+    time: hasAt(data, zoneStart, UTC_OFFSET)
+      ? `${data.toString("latin1", start, zoneStart)}Z`
+      : data.toString("latin1", start, timeEnd),
     stream,
-    partial: tags.split(":").includes("P"),
-    content: c < 0 ? Buffer.alloc(0) : line.subarray(c + 1),
+    partial:
+      tagsEnd === tagsStart + 1
+        ? data[tagsStart] === TAG_P
+        : data.toString("latin1", tagsStart, tagsEnd).split(":").includes("P"),
+    content: data.subarray(tagsEnd + 1, end),
   };
 }
 
@@ -54,7 +80,7 @@ export function* parseLogLines(data: Buffer): Generator<LogLine> {
   for (let start = 0; start < data.length; ) {
     const end = data.indexOf(NEWLINE, start);
     if (end < 0) return;
-    const line = parseLogLine(data.subarray(start, end));
+    const line = parseRecord(data, start, end);
     start = end + 1;
     if (line) yield line;
   }

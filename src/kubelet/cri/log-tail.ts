@@ -13,6 +13,21 @@ export interface LogStart {
   size: number;
 }
 
+export interface LogRange {
+  /** The number of lines to read from the end of the log. Default: all. */
+  tail?: number | undefined;
+  /** Lines before this time are not needed. In milliseconds since the epoch. */
+  since?: number | undefined;
+}
+
+/** Where a record starts, and its time. */
+interface Mark {
+  offset: number;
+  time: number;
+}
+
+/** Milliseconds. A runtime stamps and writes each stream by itself, so their records can overtake. */
+const MAX_DISORDER = 1000;
 const BLOCK = 65_536;
 const NEWLINE = 0x0a;
 
@@ -26,7 +41,12 @@ interface Block {
 async function* blocksBefore(file: FileHandle, end: number): AsyncGenerator<Block> {
   for (let length = BLOCK; end > 0; ) {
     const start = Math.max(0, end - length);
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(end - start), 0, end - start, start);
+    const { buffer, bytesRead } = await file.read(
+      Buffer.allocUnsafe(end - start),
+      0,
+      end - start,
+      start,
+    );
     const data = buffer.subarray(0, bytesRead);
     const skipped = start === 0 ? 0 : data.subarray(0, -1).indexOf(NEWLINE) + 1;
     if (start > 0 && skipped === 0 && length < MAX_LINE) {
@@ -34,6 +54,8 @@ async function* blocksBefore(file: FileHandle, end: number): AsyncGenerator<Bloc
       continue;
     }
     end = start + skipped;
+    // Most searches end in the first block, and the others are long.
+    length = Math.min(2 * length, MAX_LINE);
     yield { offset: end, data: data.subarray(skipped) };
   }
 }
@@ -87,18 +109,53 @@ async function offsetOfLines(file: FileHandle, size: number, lines: number): Pro
   return 0;
 }
 
+/** The first record that starts after `offset` and within a block of it, with its time. */
+async function recordAfter(file: FileHandle, offset: number): Promise<Mark | undefined> {
+  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(BLOCK), 0, BLOCK, offset);
+  const data = buffer.subarray(0, bytesRead);
+  const start = data.indexOf(NEWLINE) + 1;
+  const [record] = parseLogLines(data.subarray(start));
+  const time = Date.parse(record?.time ?? "");
+  return Number.isNaN(time) ? undefined : { offset: offset + start, time };
+}
+
 /**
- * @param tail the number of lines to read from the end, or undefined for all
+ * Bisects the file for an offset before which all records are older than `since`. Returns 0 if it
+ * sees that the clock was set back.
+ */
+async function offsetOfTime(file: FileHandle, size: number, since: number): Promise<number> {
+  let low = await recordAfter(file, 0);
+  const last = await recordAfter(file, Math.max(0, size - BLOCK));
+  if (!low || low.time >= since - MAX_DISORDER) return 0;
+  let high: Mark = last ?? { offset: size, time: Number.POSITIVE_INFINITY };
+  while (high.offset - low.offset > 2 * BLOCK) {
+    const offset = Math.floor((low.offset + high.offset) / 2);
+    const middle = await recordAfter(file, offset);
+    if (!middle) {
+      high = { ...high, offset };
+      continue;
+    }
+    if (middle.time < low.time - MAX_DISORDER || middle.time > high.time + MAX_DISORDER) return 0;
+    if (middle.time < since - MAX_DISORDER) low = middle;
+    else high = middle;
+  }
+  return low.offset;
+}
+
+/**
  * @param hasExited whether an unfinished line at the end counts as one
  */
 export async function findLogStart(
   file: FileHandle,
   path: string,
-  tail: number | undefined,
+  { tail, since }: LogRange,
   hasExited: boolean,
 ): Promise<LogStart> {
   const { size } = await file.stat();
-  if (tail === undefined) return { offset: 0, unfinished: await unfinishedAt(file, path, 0), size };
+  if (tail === undefined) {
+    const offset = since === undefined ? 0 : await offsetOfTime(file, size, since);
+    return { offset, unfinished: await unfinishedAt(file, path, offset), size };
+  }
   const atEnd = hasExited ? await unfinishedAt(file, path, size) : [];
   const streams = [...new Set(atEnd.map(({ stream }) => stream))];
   if (hasExited && tail <= streams.length) {

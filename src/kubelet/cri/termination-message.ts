@@ -46,7 +46,7 @@ async function fileTail(file: FileHandle): Promise<Buffer> {
 }
 
 async function logTail(file: FileHandle, path: string): Promise<Buffer> {
-  const { offset, unfinished } = await findLogStart(file, path, MAX_LOG_LINES, true);
+  const { offset, unfinished } = await findLogStart(file, path, { tail: MAX_LOG_LINES }, true);
   const log = file.createReadStream({ start: offset, autoClose: false });
   let tail: Buffer = Buffer.alloc(0);
   for await (const text of printedText(log, unfinished))

@@ -26,8 +26,9 @@ export interface LogSource {
   onChange(fn: () => void): () => void;
 }
 
-const BLOCK = 65_536;
+const BLOCK = 262_144;
 const NEWLINE = 0x0a;
+const FULL_TIME = "2006-01-02T15:04:05.999999999Z";
 
 /** Wakes a reader when a directory or a container changes. */
 class Waker {
@@ -79,7 +80,7 @@ export async function* readLog(
   }
 }
 
-type Range = Pick<LogOptions, "follow" | "tail">;
+type Range = Pick<LogOptions, "follow" | "tail" | "since">;
 
 /** Yields batches of whole lines. Throws as readLog. */
 export async function* logLines(
@@ -100,14 +101,14 @@ export async function* logLines(
  */
 export async function* logRecords(
   source: LogSource,
-  { follow, tail }: Range,
+  { follow, tail, since }: Range,
   signal: AbortSignal,
 ): AsyncGenerator<Iterable<LogLine> | undefined> {
   let file = await openLog(source.path);
   let waker: Waker | undefined;
   try {
     if (follow) waker = new Waker(source, await realpath(source.path), signal);
-    const start = await findLogStart(file, source.path, tail, !source.running());
+    const start = await findLogStart(file, source.path, { tail, since }, !source.running());
     yield start.unfinished;
     let { offset } = start;
     // The container may keep writing while the tail is read.
@@ -115,7 +116,7 @@ export async function* logRecords(
     let rest: Buffer = Buffer.alloc(0);
     /** Whether the file has been rotated. */
     let isRotated = false;
-    const buffer = Buffer.alloc(BLOCK);
+    const buffer = Buffer.allocUnsafe(BLOCK);
     while (!signal.aborted && offset < limit) {
       // Check before reading, so that output written just before the exit is not missed.
       const running = source.running();
@@ -154,7 +155,12 @@ async function rotated(file: FileHandle, path: string): Promise<boolean> {
 
 /** Runtimes leave out trailing zeros, but clients cut the timestamp off by its width. */
 const withNanoseconds = (time: string): string =>
-  time.replace(/(?<=T\d\d:\d\d:\d\d)(?:\.(\d*))?/, (_, digits = "") => `.${digits.padEnd(9, "0")}`);
+  time.length === FULL_TIME.length && time.endsWith("Z")
+    ? time
+    : time.replace(
+        /(?<=T\d\d:\d\d:\d\d)(?:\.(\d*))?/,
+        (_, digits = "") => `.${digits.padEnd(9, "0")}`,
+      );
 
 /** Turns lines of the CRI's format into what the application wrote. */
 class Formatter {
@@ -167,15 +173,25 @@ class Formatter {
 
   lines(lines: readonly LogLine[]): Buffer {
     const { since, stream, timestamps } = this.#options;
-    const parts: Buffer[] = [];
-    for (const line of lines) {
-      if (stream && line.stream !== stream) continue;
-      if (since !== undefined && Date.parse(line.time) < since) continue;
-      if (timestamps && this.#atStart) parts.push(Buffer.from(`${withNanoseconds(line.time)} `));
-      parts.push(line.content);
-      if (!line.partial) parts.push(Buffer.from("\n"));
-      this.#atStart = !line.partial;
+    const shown = lines.filter(
+      (line) =>
+        (!stream || line.stream === stream) &&
+        !(since !== undefined && Date.parse(line.time) < since),
+    );
+    // An upper bound, for one allocation.
+    let capacity = 0;
+    for (const { content, time } of shown)
+      capacity += content.length + 1 + (timestamps ? time.length + FULL_TIME.length : 0);
+    const out = Buffer.allocUnsafe(capacity);
+    let length = 0;
+    for (const { content, time, partial } of shown) {
+      if (timestamps && this.#atStart)
+        length += out.write(`${withNanoseconds(time)} `, length, "latin1");
+      out.set(content, length);
+      length += content.length;
+      if (!partial) out[length++] = NEWLINE;
+      this.#atStart = !partial;
     }
-    return Buffer.concat(parts);
+    return out.subarray(0, length);
   }
 }

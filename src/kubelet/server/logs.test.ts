@@ -12,6 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { seeded } from "../../testing/seed.ts";
 import { openLog } from "../cri/log-file.ts";
+import { findLogStart } from "../cri/log-tail.ts";
 import { type LogOptions, readLog } from "./log-reader.ts";
 import { logOptions } from "./logs.ts";
 
@@ -68,6 +69,37 @@ describe("readLog", () => {
     writeFileSync(path, Array.from({ length: 5000 }, (_, i) => line(0, `number ${i}`)).join(""));
     expect(await read({ tail: 2 })).toBe("number 4998\nnumber 4999\n");
     expect((await read({})).split("\n").length).toBe(5001);
+  });
+});
+
+describe("sinceTime in a large log", () => {
+  const START = Date.UTC(2026, 0, 1);
+  const at = (second: number, text: string, stream = "stdout", tag = "F") =>
+    `${new Date(START + second * 1000).toISOString()} ${stream} ${tag} ${text}\n`;
+  const textOf = (second: number): string => `${second}`.padEnd(200);
+  const seconds = (from: number, to: number) =>
+    Array.from({ length: to - from }, (_, i) => from + i);
+  const logOf = (all: number[]) => all.map((second) => at(second, textOf(second))).join("");
+  const printed = (all: number[]) => all.map((second) => `${textOf(second)}\n`).join("");
+
+  test.each([0, 1, 2500, 4999, 5000])("from second %d, reads little before it", async (second) => {
+    writeFileSync(path, logOf(seconds(0, 5000)));
+    const since = START + second * 1000;
+    expect(await read({ since })).toBe(printed(seconds(second, 5000)));
+    await using file = await openLog(path);
+    const { offset } = await findLogStart(file, path, { since }, true);
+    expect(logOf(seconds(0, second)).length - offset).toBeLessThan(200_000);
+  });
+
+  test("gives a line whole that began long before", async () => {
+    const end = at(5000, "end", "stderr");
+    writeFileSync(path, at(0, "start ", "stderr", "P") + logOf(seconds(0, 5000)) + end);
+    expect(await read({ since: START + 5_000_000 })).toBe("start end\n");
+  });
+
+  test("gives the lines from before the clock was set back", async () => {
+    writeFileSync(path, logOf([...seconds(4000, 6000), ...seconds(0, 4500)]));
+    expect(await read({ since: START + 5_000_000 })).toBe(printed(seconds(5000, 6000)));
   });
 });
 
