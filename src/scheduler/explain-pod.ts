@@ -4,6 +4,7 @@ import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { realClock } from "../platform/time/clock.ts";
+import { forEachInSlices } from "../platform/time/slices.ts";
 import { Cache } from "./cache.ts";
 import { Devices } from "./devices/mod.ts";
 import { withGeneratedClaims } from "./devices/preview.ts";
@@ -49,8 +50,9 @@ export async function explainPod(
   const sources = new SchedulerInformers(informers, gates);
   informers.start();
   await Promise.race([sources.synced(), forbidden.promise]);
-  for (const node of sources.nodes.lister.list()) cache.setNode(node);
-  for (const other of sources.pods.lister.list()) cache.setPod(other);
+  // This runs in the API server too.
+  await forEachInSlices(sources.nodes.lister.list(), (node) => cache.setNode(node));
+  await forEachInSlices(sources.pods.lister.list(), (other) => cache.setPod(other));
   const namespaces = new Namespaces();
   for (const namespace of sources.namespaces.lister.list()) namespaces.set(namespace);
   const simulated = await withGeneratedClaims(pod, sources.devices.claims, transport);

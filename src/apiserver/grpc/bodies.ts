@@ -90,7 +90,7 @@ function withTypeMeta(given: KindName, text: string): Manifest {
   return { text: `{${head}${comma}${rest}`, object: { ...object, ...missing } };
 }
 
-function parseObject(text: string): KubeObject {
+export function parseObject(text: string): KubeObject {
   let value: unknown;
   try {
     value = parseJson(text);

@@ -14,11 +14,15 @@ import type { ApiTransport } from "../../client/transport.ts";
 import {
   Cluster,
   type ExplainReachabilityRequest,
+  type ExplainSchedulingRequest,
 } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { Explainers } from "../model/explainers.ts";
 import { readLatency, type StatsRecorder } from "../usage/recorder.ts";
+import type { Api } from "../verbs/api.ts";
+import { parseObject } from "./bodies.ts";
+import { cacheReader } from "./cache-reader.ts";
 import { invalidArgument, rpcErrorFromStatus } from "./errors.ts";
 import type { RestBridge } from "./rest.ts";
 import { readStoredNetwork } from "./stored-network.ts";
@@ -69,6 +73,17 @@ function connectionOf({ from, to, protocol, port }: ExplainReachabilityRequest):
   };
 }
 
+function podToExplain(
+  api: ApiTransport,
+  { namespace, pod, podJson }: ExplainSchedulingRequest,
+): Promise<core.Pod> {
+  if (!podJson)
+    return api.get<core.Pod>({ ...pods, ...requirePodName({ namespace, name: pod }, "") });
+  if (pod) throw invalidArgument("set either pod or pod_json");
+  if (!namespace) throw invalidArgument("the namespace of the pod is missing");
+  return api.create<core.Pod>({ ...pods, namespace }, parseObject(podJson), { dryRun: true });
+}
+
 export interface ClusterDependencies {
   explainers: Explainers | undefined;
   store: StoreClient;
@@ -77,6 +92,7 @@ export interface ClusterDependencies {
 
 export function clusterService(
   rest: RestBridge,
+  verbs: Api,
   { explainers, store, recorder }: ClusterDependencies,
 ): Service {
   /** Server statistics require permission to read /metrics. */
@@ -113,9 +129,10 @@ export function clusterService(
   return service(Cluster, {
     topology: (_, context) =>
       asCaller(context, async (api) => {
+        const cached = await cacheReader(rest, verbs, context, nodes);
         const [nodeList, running, statuses, poolList, stored] = await Promise.all([
-          listAll(api, nodes),
-          listAll(api, pods),
+          listAll(cached, nodes),
+          listAll(cached, pods),
           emptyIfNotFound(listAll(api, nodeStatuses)),
           emptyIfNotFound(listAll(api, pools)),
           storedNetwork(),
@@ -129,13 +146,12 @@ export function clusterService(
         });
       }),
 
-    explainScheduling: ({ namespace, pod }, context) =>
+    explainScheduling: (request, context) =>
       asCaller(context, async (api) => {
         const { scheduling } = requireExplainers();
-        return scheduling(
-          api,
-          await api.get<core.Pod>({ ...pods, ...requirePodName({ namespace, name: pod }, "") }),
-        );
+        const pod = await podToExplain(api, request);
+        const cached = await cacheReader(rest, verbs, context, pods);
+        return rest.runWithRequestLimits(context, () => scheduling(cached, pod));
       }),
 
     explainReachability: (request, context) =>

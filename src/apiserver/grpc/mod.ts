@@ -53,7 +53,7 @@ export function createGrpcHandler({
   const services = [
     objectsService(rest, new RestPathResolver(documents, api)),
     podsService(rest),
-    clusterService(rest, dependencies),
+    clusterService(rest, api, dependencies),
     historyService(rest, api.registry.resources, dependencies.history),
     flowLogsService(rest, api.registry.resources, dependencies.kubeletTls),
     ...testControlServices(rest, testing),

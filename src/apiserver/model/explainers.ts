@@ -6,7 +6,11 @@ import type { Health } from "../../api/rules/leases.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
 export interface SchedulingExplanation {
+  /** "namespace/name" */
+  pod: string;
   schedulerName: string;
+  /** The filter plugins, in execution order. */
+  filters: string[];
   /** Why the pod was rejected before any node was evaluated. */
   nowhere: string | undefined;
   /** How much each plugin's score counts. */

@@ -71,6 +71,24 @@ test("shows every node with its scores or the reasons against it", async () => {
   expect(lines[4]).toMatch(/^small +- .* NodeResourcesFit: Insufficient cpu$/);
 });
 
+test("the API server explains as the command would, and sends it no other pod", async () => {
+  const config = join(dir, "scheduler.yaml");
+  const type = { apiVersion: "kubescheduler.config.k8s.io/v1", kind: "KubeSchedulerConfiguration" };
+  writeFileSync(
+    config,
+    JSON.stringify({ ...type, profiles: [{ schedulerName: "default-scheduler" }] }),
+  );
+  const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
+  const listsOfPods = async () =>
+    String(await api.raw("/metrics")).match(/^apiserver_request_total(?=.*"pods")(?=.*"LIST").*/gm);
+  const before = await listsOfPods();
+  const inServer = await explain("web", "-o", "json");
+  expect((await explain("-f", file)).code).toBe(0);
+  expect(await listsOfPods()).toEqual(before);
+  expect(await explain("web", "-o", "json", "--config", config)).toEqual(inServer);
+  expect(await listsOfPods()).not.toEqual(before);
+});
+
 test("warns if the pod fits, although its scheduler found no node", async () => {
   const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
   const target = { ...pods, namespace: "default" };

@@ -20,14 +20,14 @@ import { findPods } from "../model/find-pod.ts";
 import { command, optionalText, UsageError } from "../model/flags.ts";
 import { clusterKubeconfigFlag, output } from "../model/shared-flags.ts";
 import { tableColumns } from "../model/table-columns.ts";
+import { explainInServer, type Subject } from "./explain-in-server.ts";
 
-/** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
+/** Returns the pod in a file, or a workload's pod template. */
 async function fromFile(
-  api: ApiTransport,
   file: string,
   objectName: string | undefined,
   defaultNamespace: string,
-): Promise<coreV1.Pod> {
+): Promise<Subject> {
   const invalid = (why: string) => new UsageError(`-f ${file}: ${why}`);
   let documents: {
     kind?: string;
@@ -53,35 +53,49 @@ async function fromFile(
     );
   const template = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
   const { name = "pod", namespace = defaultNamespace } = found.metadata ?? {};
-  return fromTemplate(api, template, name, namespace);
+  return fromTemplate(template, name, namespace);
 }
 
 /** Of a workload's pods, one that waits for a node is the one in question. */
-async function fromCluster(
-  api: ApiTransport,
-  word: string,
-  namespace: string,
-): Promise<coreV1.Pod> {
+async function fromCluster(api: ApiTransport, word: string, namespace: string): Promise<Subject> {
   const found = await findPods(api, word, namespace);
   const pod = found.pods.find(({ spec }) => !spec.nodeName) ?? found.pods[0];
-  return pod ?? fromTemplate(api, found.template!, word.split("/")[1]!, namespace);
+  return pod
+    ? { pod, exists: true }
+    : fromTemplate(found.template!, word.split("/")[1]!, namespace);
 }
 
-/** This is a dry run: the API server only applies defaults and admission. */
 function fromTemplate(
-  api: ApiTransport,
   { metadata, spec }: coreV1.PodTemplateSpec,
   name: string,
   namespace: string,
-): Promise<coreV1.Pod> {
+): Subject {
   const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
-  const dryRunPod = {
+  const pod = {
     apiVersion: "v1",
     kind: "Pod",
     metadata: { ...rest, generateName: `${name}-`, namespace },
-    spec,
-  };
-  return api.create<coreV1.Pod>({ ...pods, namespace }, dryRunPod, { dryRun: true });
+    spec: spec!,
+  } as const;
+  return { pod, exists: false };
+}
+
+/** For another API server than kubun's, or another configuration. It downloads all pods. */
+async function explainHere(
+  api: ApiTransport,
+  { pod, exists }: Subject,
+  options: Pick<SchedulerOptions, "configuration" | "plugins">,
+): Promise<Explanation> {
+  // In a dry run, the API server only applies defaults and admission.
+  const target = { ...pods, namespace: pod.metadata.namespace };
+  const admitted = exists ? pod : await api.create<coreV1.Pod>(target, pod, { dryRun: true });
+  const { explainPod } = await import("../../scheduler/explain-pod.ts");
+  const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
+  return explainPod(admitted, {
+    ...options,
+    kubernetesVersion: nearestVersion(gitVersion),
+    transport: api,
+  });
 }
 
 const warn = (text: string): void => void process.stderr.write(`kubun: warning: ${text}\n`);
@@ -186,28 +200,25 @@ export default command({
     const config = await anyClusterConfig(o.kubeconfig, o);
     const api = new HttpTransport(config);
     const namespace = o.namespace ?? (config.namespace || "default");
-    const pod = o.filename
-      ? await fromFile(api, o.filename, name, podNamespace ?? namespace)
+    const subject = o.filename
+      ? await fromFile(o.filename, name, podNamespace ?? namespace)
       : await fromCluster(api, word!, namespace);
-    const { explainPod } = await import("../../scheduler/explain-pod.ts");
     const configuration = o.config
       ? await parseConfig(o.config, schedulerConfig)
       : await savedConfiguration(config.server);
     try {
-      const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
-      const explanation = await explainPod(pod, {
-        kubernetesVersion: nearestVersion(gitVersion),
-        configuration,
-        plugins: await loadPlugins(o.plugin),
-        transport: api,
-      });
+      const plugins = await loadPlugins(o.plugin);
+      const isDefault = plugins.length === 0 && Object.keys(configuration ?? {}).length === 0;
+      const explanation =
+        (isDefault && (await explainInServer(api, subject))) ||
+        (await explainHere(api, subject, { configuration, plugins }));
       process.stdout.write(
         o.output === "json"
           ? `${JSON.stringify(explanation, null, 2)}\n`
           : formatExplanation(explanation),
       );
       if (explanation.nodes.every((n) => n.total === undefined)) return 1;
-      const refusal = refusalOf(pod);
+      const refusal = subject.exists && refusalOf(subject.pod);
       if (refusal && !o.config)
         warn(
           `the scheduler's last attempt failed: ${refusal}\nIf the pod stays Pending, pass the scheduler's --config and --plugin.`,
