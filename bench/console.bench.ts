@@ -2,7 +2,7 @@
 // `--only applications` measures the diagram of applications and the first load.
 
 import { startApiServer } from "../src/testing/api-server.ts";
-import { openPage } from "../src/testing/chromium.ts";
+import { openPage } from "../src/testing/browser.ts";
 import { unmet } from "../src/testing/needs.ts";
 import { applications } from "./console/applications.ts";
 import { type Benchmark, NO_PEER, type Row, runGroups, spread } from "./report.ts";
@@ -27,21 +27,17 @@ const scrolling: Benchmark = async ({ quick }) => {
       metadata: { name: `web-${i}` },
       spec: { containers: [{ name: "web", image: "web" }] },
     });
-  await using page = await openPage(`${server.server}/console/`, [
-    "--ignore-certificate-errors",
-    "--window-size=1280,800",
-  ]);
+  await using page = await openPage(`${server.server}/console/`);
   await page.until("document.querySelector('#token')");
   await page.evaluate(
     "sessionStorage.setItem('kubun-token', 'bench'); location.hash = '#/pods'; location.reload()",
   );
   await page.until(`document.querySelector("[role=status]")?.textContent.trim() === "${count}"`);
   // Measure thread CPU time, which other load does not affect.
-  await page.send("Performance.enable", { timeDomain: "threadTicks" });
+  const devTools = await page.context().newCDPSession(page);
+  await devTools.send("Performance.enable", { timeDomain: "threadTicks" });
   const spent = async (): Promise<number> => {
-    const { metrics } = (await page.send("Performance.getMetrics")) as {
-      metrics: { name: string; value: number }[];
-    };
+    const { metrics } = await devTools.send("Performance.getMetrics");
     return metrics.find(({ name }) => name === "TaskDuration")!.value * 1000;
   };
   const rows: Row[] = [];

@@ -1,7 +1,7 @@
 // The playground's first visit: the time until it shows a Ready node, and the bytes that it needs
 // to start.
 import { buildPlayground, type SiteFiles, serveSite } from "../scripts/bundles/playground-site.ts";
-import { openPage } from "../src/testing/chromium.ts";
+import { openPage } from "../src/testing/browser.ts";
 import { unmet } from "../src/testing/needs.ts";
 import { type Benchmark, NO_PEER, spread } from "./report.ts";
 
@@ -21,12 +21,11 @@ async function measureVisit(
 ): Promise<{ firstMs: number; reloadMs: number; kilobytes: number }> {
   const requested: string[] = [];
   await using host = serveSite(files, { onRequest: (path) => requested.push(path) });
-  await using page = await openPage("about:blank", ["--window-size=1280,800"]);
-  await page.send("Page.enable");
-  await page.send("Page.addScriptToEvaluateOnNewDocument", { source: OBSERVER_SCRIPT });
+  await using page = await openPage("about:blank");
+  await page.addInitScript(OBSERVER_SCRIPT);
   await Bun.sleep(BROWSER_START_DELAY);
   const load = async (): Promise<number> => {
-    await page.send("Page.navigate", { url: host.url.href });
+    await page.goto(host.url.href);
     await page.until("window.readyNode");
     const ms = await page.evaluate<number>("readyNode");
     await page.waitForText("Works offline");

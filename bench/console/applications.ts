@@ -1,6 +1,6 @@
 // The time from opening the applications to their first picture, and the size of the first load.
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
-import { type BrowserPage, openPage } from "../../src/testing/chromium.ts";
+import { type BrowserPage, openPage } from "../../src/testing/browser.ts";
 import { type Benchmark, NO_PEER, type Row, spread } from "../report.ts";
 
 const WORKLOADS = 100;
@@ -96,10 +96,7 @@ export const applications: Benchmark = async ({ quick }) => {
     tokens: [{ token: "bench", user: "bench", groups: ["system:masters"] }],
     disabledAdmission: ["ServiceAccount"],
   });
-  await using page = await openPage(`${server.server}/console/`, [
-    "--ignore-certificate-errors",
-    "--window-size=1280,800",
-  ]);
+  await using page = await openPage(`${server.server}/console/`);
   await page.until("document.querySelector('#token')");
   await page.evaluate("sessionStorage.setItem('kubun-token', 'bench')");
   const common = { name: "console", ...NO_PEER };

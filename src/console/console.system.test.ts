@@ -1,4 +1,4 @@
-// Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in
+// Drives the console in Chromium. Tests that need a whole cluster are in
 // test/e2e/console/console.test.ts.
 //
 // @on-deno a user without a stored token signs in
@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startKubelet } from "../apiserver/grpc/testing/kubelet.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
-import { type BrowserPage, openPage } from "../testing/chromium.ts";
+import { type BrowserPage, openPage } from "../testing/browser.ts";
 import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
 import { untilTrue } from "../testing/until.ts";
@@ -68,40 +68,26 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
   let page: BrowserPage;
   let user: User;
   beforeAll(async () => {
-    page = await openPage(`${s.server}/console/`, [
-      "--ignore-certificate-errors",
-      "--window-size=1280,800",
-    ]);
+    page = await openPage(`${s.server}/console/`);
     user = userOf(page);
   });
   afterAll(async () => {
     await page?.[Symbol.asyncDispose]();
   });
 
-  const type = (text: string) => page.type(text);
-  const press = (key: string, modifiers?: number) => page.press(key, modifiers);
+  const type = (text: string) => page.keyboard.insertText(text);
+  const press = (key: string) => user.press(key);
   const shows = (text: string) => page.waitForText(text);
-  /** Selects text in the manifest editor. */
-  const select = async (text: string) => {
-    await page.evaluate(`{
-      const field = document.querySelector(".cm-content");
-      const texts = document.createTreeWalker(field, NodeFilter.SHOW_TEXT);
-      while (texts.nextNode() && !texts.currentNode.data.includes(${JSON.stringify(text)}));
-      field.focus();
-      const from = texts.currentNode.data.indexOf(${JSON.stringify(text)});
-      getSelection().setBaseAndExtent(texts.currentNode, from, texts.currentNode, from + ${text.length});
-    }`);
-    await page.evaluate(
-      "new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))",
-    );
+  /** Selects the last word of a line of the manifest editor. */
+  const select = async (word: string) => {
+    await page.locator(".cm-line", { hasText: word }).click();
+    await user.press("End", "Control+Shift+ArrowLeft");
   };
   const go = (hash: string) => user.navigate(hash);
   /** Opens the overview with another token. */
   const reloadAs = async (token: string) => {
-    await page.evaluate(`sessionStorage.setItem("kubun-token", "${token}");
-      window.isOld = true; location.hash = "#/"; location.reload()`);
-    // The old page also shows the overview with the new token, until it is replaced.
-    await page.until("!window.isOld");
+    await page.evaluate(`sessionStorage.setItem("kubun-token", "${token}"); location.hash = "#/"`);
+    await page.reload();
   };
   const hashIs = (hash: string) => page.until(`location.hash === ${JSON.stringify(hash)}`);
   const read = async (path: string) => (await s.call("GET", path)).body;
@@ -121,10 +107,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       ["wrong", "The token is not valid"],
       ["ann-1", "Overview"],
     ] as const) {
-      await page.evaluate(
-        "document.querySelector('#token').focus(); document.querySelector('#token').select()",
-      );
-      await type(token);
+      await user.fill("#token", token);
       await press("Enter");
       await shows(then);
     }
@@ -156,8 +139,8 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       async () =>
         (await s.call("POST", marks, { metadata: { name: "first" }, color: "red" })).code === 201,
     );
-    await page.evaluate("window.isOld = true; location.reload()");
-    await page.until("!window.isOld && document.body.innerText.includes('Nodes\\n1')");
+    await page.reload();
+    await page.until("document.body.innerText.includes('Nodes\\n1')");
     await press(":");
     await page.until("document.activeElement.matches('dialog input')");
     await type("mk");
@@ -169,7 +152,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await type("blue");
     await page.until("!document.body.innerText.includes('first')");
     await shows("1 of 2");
-    await page.evaluate("document.querySelector('.rows').focus()");
+    await page.focus(".rows");
     await press("ArrowDown");
     await press("Enter");
     await page.until("location.hash === '#/marks.example.com/default/second'");
@@ -185,11 +168,11 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("color: red");
     await select("red");
     await type("green");
-    await press("Enter", 2);
+    await press("Control+Enter");
     await shows("-   color: red");
     await shows("+   color: green");
     expect((await s.call("GET", `${maps}/settings`)).body.data).toEqual({ color: "red" });
-    await press("Enter", 2);
+    await press("Control+Enter");
     await shows("Applied.");
     expect((await s.call("GET", `${maps}/settings`)).body.data).toEqual({ color: "green" });
   });
@@ -199,23 +182,22 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await select("green");
     await type("blue");
     await s.call("PATCH", path, { data: { size: "large" } }, "application/merge-patch+json");
-    await press("Enter", 2);
+    await press("Control+Enter");
     await shows("The object changed while you were editing.");
     await shows("+   color: blue");
-    await press("Enter", 2);
+    await press("Control+Enter");
     await shows("Applied.");
     expect((await s.call("GET", path)).body.data).toEqual({ color: "blue", size: "large" });
   });
 
   test("an object is created from YAML after a successful dry run", async () => {
     await go("#/configmaps");
-    await page.until("document.querySelector('.bar a')");
-    await page.evaluate("document.querySelector('.bar a').click()");
+    await page.click(".bar a");
     await page.until("document.querySelector('.cm-content')");
     await user.click("Create");
     await shows("name or generateName is required");
-    await page.evaluate("document.querySelector('.cm-content').focus()");
-    await press("End", 2);
+    await page.click(".cm-content");
+    await press("Control+End");
     await type("made\nbina");
     // Completions come from the cluster's OpenAPI documents.
     await shows("binaryData");
@@ -253,9 +235,7 @@ items:
       ["weight", 'Line 13: unknown field "weight"'],
       ["size", "Created CustomResourceDefinition boxes.example.com, Box a, Box b."],
     ] as const) {
-      await page.evaluate("document.querySelector('.cm-content').focus()");
-      await press("a", 2);
-      await type(manifest(field));
+      await user.edit(manifest(field));
       await user.click("Create");
       await shows(outcome);
     }
@@ -350,7 +330,7 @@ items:
       to: "192.0.2.1",
       port: "443",
     })) {
-      await page.evaluate(`document.querySelector('[name=${name}]').focus()`);
+      await page.click(`[name=${name}]`);
       await type(value);
     }
     await press("Enter");
@@ -398,16 +378,13 @@ items:
       "Custom resources",
       "Other",
     ]);
-    await page.send("Emulation.setDeviceMetricsOverride", {
-      width: 390,
-      height: 844,
-      deviceScaleFactor: 1,
-      mobile: true,
-    });
+    await page.setViewportSize({ width: 390, height: 844 });
     const isVisible = "document.querySelector('#sidebar').checkVisibility()";
     await page.until(`!${isVisible}`);
     await user.click("Menu");
     await page.until(isVisible);
+    for (const group of ["Custom resources", "example.com"])
+      await user.click(page.locator("#sidebar summary", { hasText: group }));
     await user.click("Marks");
     await hashIs("#/marks.example.com?filter=blue");
     await page.until(`!${isVisible}`);
@@ -415,7 +392,7 @@ items:
     await page.until(
       "document.querySelector('.rows .badge').getBoundingClientRect().right <= innerWidth",
     );
-    await page.send("Emulation.clearDeviceMetricsOverride");
+    await page.setViewportSize({ width: 1280, height: 800 });
   });
 
   test("the namespace, the filter and the order are in the URL, and survive navigation", async () => {
@@ -428,13 +405,12 @@ items:
     await hashIs(list);
     await user.click("settings");
     await shows("Immutable");
-    await page.evaluate("history.back()");
+    await page.goBack();
     await hashIs(list);
     await page.until("document.querySelector('input[type=search]').value === 'sett'");
     await user.click("Nodes");
     await hashIs("#/nodes");
-    await page.evaluate("window.isOld = true; location.reload()");
-    await page.until("!window.isOld");
+    await page.reload();
     await user.click("Services");
     await hashIs("#/services?namespace=default");
     await user.click("ConfigMaps");
@@ -612,7 +588,7 @@ items:
     await user.click("Drain");
     await shows("Blocks the drain: has no controller");
     await page.until("document.querySelector('dialog [type=submit]').disabled");
-    await page.evaluate("document.querySelector('[name=force]').click()");
+    await page.check("[name=force]");
     await user.click("Drain");
     await shows("Retrying: Cannot evict pod");
     expect(await isCordoned()).toBe(true);
@@ -624,7 +600,7 @@ items:
   test("a link of kubun console signs in once, and logs work through it", async () => {
     await using local = await startCommand();
     const url = local.signInUrl;
-    await page.send("Page.navigate", { url });
+    await page.goto(url);
     await page.until(
       "location.protocol === 'http:' && document.querySelector('.user')?.textContent === 'ann'",
     );
@@ -640,7 +616,7 @@ items:
     await page.until("document.querySelector('.log').innerText === 'c7 first'");
     await user.click("Sign out");
     await shows("press Enter in the terminal");
-    await page.send("Page.navigate", { url });
+    await page.goto(url);
     await shows("This sign-in link has expired or was already used.");
     expect(await user.accessibilityProblems({})).toEqual([]);
   });

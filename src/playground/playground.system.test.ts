@@ -11,15 +11,13 @@ import {
   type SiteFiles,
   serveSite,
 } from "../../scripts/bundles/playground-site.ts";
-import { clickExpression, type User, userOf } from "../console/testing/user.ts";
-import { type BrowserPage, openPage } from "../testing/chromium.ts";
-import { FIREFOX, openFirefox } from "../testing/firefox.ts";
+import { type User, userOf } from "../console/testing/user.ts";
+import { type BrowserPage, FIREFOX, openFirefox, openPage } from "../testing/browser.ts";
 import { exhaustive, lacks } from "../testing/needs.ts";
 import crdYaml from "./samples/crd.yaml" with { type: "text" };
 import deploymentYaml from "./samples/deployment.yaml" with { type: "text" };
 
 const BASE_PATH = "/tools/kubun/";
-const CTRL = 2;
 /** The sample application's pods on three nodes. */
 const SAMPLE_PODS = 12;
 setDefaultTimeout(240_000);
@@ -33,14 +31,14 @@ const podTexts = (pattern: RegExp, node?: string): string =>
     .map((link) => link.textContent).filter((text) => ${pattern}.test(text))`;
 
 const waitForPods = (
-  page: Pick<BrowserPage, "until">,
+  page: BrowserPage,
   count: number,
   pattern: RegExp,
   node?: string,
 ): Promise<void> => page.until(`${podTexts(pattern, node)}.length === ${count}`);
 
-async function walkThroughBasics(page: Pick<BrowserPage, "until">): Promise<void> {
-  const click = (name: string): Promise<void> => page.until(clickExpression(name));
+async function walkThroughBasics(page: BrowserPage): Promise<void> {
+  const { click } = userOf(page);
   await page.until(`document.body.innerText.includes("kubectl rollout undo deployment/demo")`);
   await click("Deploy an app");
   await waitForPods(page, 1, /demo.*Running/);
@@ -55,8 +53,8 @@ async function walkThroughBasics(page: Pick<BrowserPage, "until">): Promise<void
 }
 
 async function reload(page: BrowserPage): Promise<void> {
-  await page.evaluate("window.isOld = true; location.reload()");
-  await page.until("!window.isOld && document.querySelector('.node-card')");
+  await page.reload();
+  await page.until("document.querySelector('.node-card')");
 }
 
 async function saveScreenshots(page: BrowserPage, name: string): Promise<void> {
@@ -67,20 +65,9 @@ async function saveScreenshots(page: BrowserPage, name: string): Promise<void> {
     ["dark", 1280, 800],
     ["light", 1280, 800],
   ] as const) {
-    await page.send("Emulation.setEmulatedMedia", {
-      features: [{ name: "prefers-color-scheme", value: scheme }],
-    });
-    await page.send("Emulation.setDeviceMetricsOverride", {
-      width,
-      height,
-      deviceScaleFactor: 1,
-      mobile: false,
-    });
-    const { data } = await page.send("Page.captureScreenshot");
-    await Bun.write(
-      join(dir, `playground-${name}-${scheme}-${width}.png`),
-      Buffer.from(String(data), "base64"),
-    );
+    await page.emulateMedia({ colorScheme: scheme });
+    await page.setViewportSize({ width, height });
+    await page.screenshot({ path: join(dir, `playground-${name}-${scheme}-${width}.png`) });
   }
 }
 
@@ -99,12 +86,10 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
       onRequest: (path) => requestedPaths.push(path),
     });
     url = new URL(BASE_PATH, host.url);
-    const flags = [
-      "--window-size=1280,800",
-      "--force-prefers-reduced-motion",
-      "--host-resolver-rules=MAP insecure.test 127.0.0.1",
-    ];
-    page = await openPage(url.href, flags);
+    page = await openPage(url.href, {
+      reducedMotion: "reduce",
+      args: ["--host-resolver-rules=MAP insecure.test 127.0.0.1"],
+    });
     user = userOf(page);
   });
   afterAll(async () => {
@@ -118,13 +103,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await page.until("document.querySelector('.cm-content')");
   };
   const createFromYaml = async (yaml: string, button = "Create"): Promise<void> => {
-    await page.evaluate("document.querySelector('.cm-content').focus()");
-    await page.press("a", CTRL);
-    await page.evaluate(`{
-      const clipboardData = new DataTransfer();
-      clipboardData.setData("text/plain", ${JSON.stringify(yaml)});
-      document.activeElement.dispatchEvent(new ClipboardEvent("paste", { clipboardData }));
-    }`);
+    await user.edit(yaml);
     await user.click(button);
   };
   const minutesAhead = async (): Promise<number> => {
@@ -165,7 +144,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
 
   test("offline, creates a Deployment and a CRD whose CEL rule is enforced", async () => {
     await host.stop(true);
-    await page.send("Network.clearBrowserCache");
+    await (await page.context().newCDPSession(page)).send("Network.clearBrowserCache");
     await openEditor("Create from YAML");
     await user.click("Create");
     await page.waitForText("3/3 ready");
@@ -299,15 +278,15 @@ webhooks:
     await using second = await page.openTab(url.href);
     await second.waitForText("running in another tab");
     await saveScreenshots(second, "second-tab");
-    await page.send("Page.bringToFront");
+    await page.bringToFront();
     await user.clickAndConfirm("Reset");
     await waitForPods(page, SAMPLE_PODS, /./);
     await waitForPods(page, SAMPLE_PODS, /Running/);
     expect(await minutesAhead()).toBeLessThan(1);
     const pods = await page.evaluate<string[]>(podTexts(/./));
-    await page.send("Page.navigate", { url: `${url}?temporary` });
+    await page.goto(`${url}?temporary`);
     await page.waitForText("Not saved");
-    await second.send("Page.bringToFront");
+    await second.bringToFront();
     await waitForPods(second, SAMPLE_PODS, /Running/);
     expect(await second.evaluate<string[]>(podTexts(/./))).toEqual(pods);
   });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { Client } from "../../client/client.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { type BrowserPage, openPage } from "../../testing/chromium.ts";
+import { type BrowserPage, openPage } from "../../testing/browser.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { eventually } from "../../testing/until.ts";
@@ -34,14 +34,15 @@ describe.skipIf(lacks("kubectl", "chromium"))("the example page", () => {
 
   /** Clicks a button in the row that starts with a text. */
   const click = (row: string, label: string) =>
-    page.evaluate(`[...document.querySelectorAll("button")].find((button) =>
-      button.textContent === "${label}" && button.parentNode.textContent.startsWith("${row}")).click()`);
+    page
+      .locator(":has(> button)", { hasText: new RegExp(`^${row}`) })
+      .getByRole("button", { name: label, exact: true })
+      .click();
 
   async function create(name: string): Promise<void> {
     await page.until("document.forms[0]?.onsubmit");
-    await page.evaluate(
-      `document.querySelector("input").value = "${name}"; document.forms[0].requestSubmit()`,
-    );
+    await page.fill("input", name);
+    await page.keyboard.press("Enter");
   }
 
   /** Bundles a module, and evaluates an expression of its exports `m` in the page. */

@@ -1,5 +1,5 @@
 // Reads the diagram of applications in Chromium.
-import type { BrowserPage } from "../../testing/chromium.ts";
+import type { BrowserPage } from "../../testing/browser.ts";
 
 /** Such as "Ingress web to Service web | Broken: Service web does not exist". */
 export const marksOn = (page: BrowserPage): Promise<string[]> =>

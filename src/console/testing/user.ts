@@ -1,20 +1,27 @@
-// User actions for console tests in Chromium.
+// What a user does in the console: with the mouse, or with a finger on a touch screen.
 import { fileURLToPath } from "node:url";
-import type { BrowserPage } from "../../testing/chromium.ts";
+import type { Locator } from "playwright-core";
+import type { BrowserPage } from "../../testing/browser.ts";
 
 export interface User {
   /** Waits for the frame or the sign-in page. */
   waitForLoad(): Promise<void>;
+  /** Signs in on the sign-in page, and waits for the frame. */
+  signIn(token: string): Promise<void>;
   navigate(hash: string): Promise<void>;
   /**
-   * Clicks the button or link with this text or label once it is enabled; within the dialog if one
-   * is open.
+   * Clicks or taps an element once it is enabled. A string is the text or label of a button or
+   * link, within the dialog if one is open.
    */
-  click(name: string): Promise<void>;
-  /** Clicks an action, confirms it, and waits until it has succeeded. */
+  click(target: string | Locator): Promise<void>;
+  /** Clicks an action, confirms it, and waits until its dialog has closed. */
   clickAndConfirm(verb: string): Promise<void>;
-  /** Replaces the value of a field. */
+  /** Replaces the value of a field, or chooses the option with this value. */
   fill(selector: string, value: string): Promise<void>;
+  /** Replaces the text of the manifest editor. */
+  edit(text: string): Promise<void>;
+  /** Presses keys, such as "Enter", "x" or "Control+d", each once the page has rendered. */
+  press(...keys: string[]): Promise<void>;
   /** Runs axe with the given options, and returns its violations. */
   accessibilityProblems(options: object): Promise<string[]>;
 }
@@ -22,20 +29,18 @@ export interface User {
 const RENDERED =
   "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))";
 
-/**
- * An expression that clicks the button or link with this name, and is falsy while there is none.
- */
-export const clickExpression = (name: string): string =>
-  `(() => {
-    const all = [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("button:enabled, a")];
-    const found = all.find((one) => (one.ariaLabel ?? one.textContent) === ${JSON.stringify(name)});
-    found?.click();
-    return found;
-  })()`;
-
 export function userOf(page: BrowserPage): User {
-  const click = (name: string) => page.until(clickExpression(name));
-  return {
+  /** An open dialog makes the rest of the page inert. */
+  const usable = page.locator("dialog[open], body:not(:has(dialog[open]))");
+  const named = (name: string): Locator => {
+    const text = new RegExp(`^${RegExp.escape(name)}$`);
+    return usable
+      .locator("button:enabled:not([aria-label]), a:not([aria-label])", { hasText: text })
+      .or(usable.locator(`:is(button:enabled, a)[aria-label=${JSON.stringify(name)}]`))
+      .filter({ visible: true })
+      .first();
+  };
+  const user: User = {
     async waitForLoad() {
       // Chromium aborts its requests when the machine gets a new address, as it does when a pod
       // starts.
@@ -44,26 +49,46 @@ export function userOf(page: BrowserPage): User {
         `${exists} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`,
       );
       if (!(await page.evaluate(`Boolean(${exists} || !document.querySelector(".late"))`)))
-        await page.evaluate("location.reload()");
+        await page.reload();
       await page.until(exists);
+    },
+    async signIn(token) {
+      await user.waitForLoad();
+      await user.fill("#token", token);
+      await user.click("Sign in");
+      await page.until("document.querySelector('.user')");
     },
     async navigate(hash) {
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}; ${RENDERED}`);
     },
-    click,
+    async click(target) {
+      const element = typeof target === "string" ? named(target) : target;
+      await ((await page.evaluate("navigator.maxTouchPoints")) ? element.tap() : element.click());
+    },
     async clickAndConfirm(verb) {
-      await click(verb);
+      await user.click(verb);
       await page.until("document.querySelector('dialog[open]')");
-      await click(verb);
+      await user.click(verb);
       await page.until("!document.querySelector('dialog')");
     },
     async fill(selector, value) {
-      await page.until(`document.querySelector(${JSON.stringify(selector)})`);
-      await page.evaluate(`{
-        const field = document.querySelector(${JSON.stringify(selector)});
-        field.value = ${JSON.stringify(value)};
-        for (const type of ["input", "change"]) field.dispatchEvent(new Event(type, { bubbles: true }));
-      }; ${RENDERED}`);
+      const field = page.locator(selector).first();
+      if (await field.evaluate((element) => element.matches("select")))
+        await field.selectOption({ value });
+      else await field.fill(value);
+      await page.evaluate(RENDERED);
+    },
+    async edit(text) {
+      await user.click(page.locator(".cm-line").first());
+      await user.press("Control+a");
+      await page.keyboard.insertText(text);
+      await page.evaluate(RENDERED);
+    },
+    async press(...keys) {
+      for (const key of keys) {
+        await page.evaluate(RENDERED);
+        await page.keyboard.press(key);
+      }
     },
     async accessibilityProblems(options) {
       if (!(await page.evaluate("Boolean(window.axe)")))
@@ -80,4 +105,5 @@ export function userOf(page: BrowserPage): User {
       return found.length > 0 ? run() : found;
     },
   };
+  return user;
 }

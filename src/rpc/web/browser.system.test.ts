@@ -1,10 +1,10 @@
 // A page in Chromium calls a server of another origin: gRPC-Web and Connect, over HTTP/1.1 and
 // HTTP/2.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { headlessChromium, removeProfile } from "../../testing/chromium.ts";
+import { openPage } from "../../testing/browser.ts";
 import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { KV, Maintenance } from "../gen/etcd/rpc_pb.ts";
@@ -39,7 +39,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await page.stop(true);
-  await removeProfile(dir);
+  rmSync(dir, { recursive: true });
 });
 
 let canceled = 0;
@@ -84,36 +84,12 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
       });
       const base = `${secure ? "https" : "http"}://127.0.0.1:${(listener.address as { port: number }).port}`;
       const report = new Promise<Record<string, unknown>>((resolve) => (reported = resolve));
-      const flags = [
-        "--headless",
-        "--no-sandbox",
-        "--disable-gpu",
-        "--disable-dev-shm-usage",
-        "--ignore-certificate-errors",
-      ];
-      flags.push(
-        "--no-first-run",
-        "--disable-background-networking",
-        "--disable-component-update",
-        `--user-data-dir=${join(dir, version.replace("/", ""))}`,
-      );
       const log = join(dir, `net-${secure}`);
-      flags.push(`--log-net-log=${log}`);
-      // The debugging port keeps headless Chromium running.
-      flags.push(
-        "--remote-debugging-port=0",
-        `${page.url.origin}/?base=${encodeURIComponent(base)}`,
-      );
-      const browser = Bun.spawn([headlessChromium(), ...flags], {
-        stdout: "ignore",
-        stderr: "ignore",
-        env: { ...process.env, HOME: dir, TMPDIR: dir },
-      });
-      const ended = browser.exited.then((code) => {
-        throw new Error(`chromium ended with exit code ${code} before the page had reported`);
-      });
       try {
-        const got = await Promise.race([report, ended]);
+        await using _ = await openPage(`${page.url.origin}/?base=${encodeURIComponent(base)}`, {
+          args: [`--log-net-log=${log}`],
+        });
+        const got = await report;
         const all = {
           key: "k",
           tail: "page",
@@ -135,9 +111,6 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
         );
         expect(netErrors.filter((code) => code <= -320 && code > -400)).toEqual([]);
       } finally {
-        ended.catch(() => {});
-        browser.kill("SIGKILL");
-        await browser.exited;
         await listener.close();
       }
     });

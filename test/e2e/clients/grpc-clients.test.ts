@@ -4,7 +4,7 @@
 // @peers grpc-web grpcurl
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { type BrowserPage, openPage } from "../../../src/testing/chromium.ts";
+import { type BrowserPage, openPage } from "../../../src/testing/browser.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { ok, program, run, TestCluster, until } from "../support/cluster.ts";
@@ -114,9 +114,7 @@ describe.skipIf(lacks("chromium"))("Google's grpc-web client in Chromium", () =>
       "/page.js": () => new Response(outputs[0]),
     };
     const { port } = resources.use(Bun.serve({ hostname: "127.0.0.1", port: 0, routes }));
-    page = resources.use(
-      await openPage(`http://localhost:${port}/`, ["--ignore-certificate-errors"]),
-    );
+    page = resources.use(await openPage(`http://localhost:${port}/`));
     await page.until(`document.body?.innerText.includes("loaded")`);
   });
   afterAll(() => resources.disposeAsync());

@@ -9,7 +9,7 @@ import { createClient } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { applyManifests, Client, connect, exec, waitFor } from "../../../src/client/mod.ts";
 import { Objects, Pods } from "../../../src/rpc/gen/kubun/cluster/v1/cluster_pb.ts";
-import { openPage } from "../../../src/testing/chromium.ts";
+import { openPage } from "../../../src/testing/browser.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { eventually } from "../../../src/testing/until.ts";

@@ -5,7 +5,7 @@
 // @reads src/cluster/local/ src/store/server/ src/rpc/server.ts src/platform/socket-owner.ts
 // @reads src/cmd/components/store.ts
 import { test } from "bun:test";
-import { headlessChromium } from "../../../src/testing/chromium.ts";
+import { headlessChromium } from "../../../src/testing/browser.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { followTour, start, step } from "../support/tour.ts";
 

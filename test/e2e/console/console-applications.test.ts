@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type ConsoleCommand, startConsoleCommand } from "../../../src/console/testing/command.ts";
 import { layoutFaultsOn, marksOn } from "../../../src/console/testing/drawing.ts";
 import { userOf } from "../../../src/console/testing/user.ts";
-import { type BrowserPage, openPage } from "../../../src/testing/chromium.ts";
+import { type BrowserPage, openPage } from "../../../src/testing/browser.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { eventually } from "../../../src/testing/until.ts";
@@ -175,11 +175,9 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
   };
   const keepPicture = async (name: string): Promise<void> => {
     if (!process.env.KUBUN_PICTURES) return;
-    const { data } = await page.send("Page.captureScreenshot");
-    await Bun.write(
-      join(process.env.KUBUN_PICTURES, `${name.replaceAll(" ", "-")}.png`),
-      Buffer.from(String(data), "base64"),
-    );
+    await page.screenshot({
+      path: join(process.env.KUBUN_PICTURES, `${name.replaceAll(" ", "-")}.png`),
+    });
   };
 
   /** The example's own Dockerfile needs a registry and a builder. */
@@ -215,7 +213,7 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
     await apply(example);
     await responds(200);
     served = await startConsoleCommand([...program, "console", `--data-dir=${cluster.dataDir}`]);
-    page = await openPage(served.signInUrl, ["--window-size=1280,800"]);
+    page = await openPage(served.signInUrl);
     await userOf(page).waitForLoad();
     await userOf(page).navigate(VIEW);
   }, 400_000);
@@ -251,12 +249,12 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
       ["ArrowDown", "PersistentVolumeClaim site"],
       ["ArrowLeft", "Deployment site"],
     ] as const) {
-      await page.press(key);
+      await userOf(page).press(key);
       expect(await page.evaluate<string>("document.activeElement.parentElement.ariaLabel")).toBe(
         box,
       );
     }
-    await page.press("Enter");
+    await userOf(page).press("Enter");
     await page.until("location.hash === '#/deployments.apps/default/site'");
     await userOf(page).navigate(VIEW);
   });
@@ -306,10 +304,8 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
       const { stdout } = await cluster.kubun(["logs", "gateway", `--data-dir=${cluster.dataDir}`]);
       expect(stdout.match(/Failed to reach a backend.*:8082.*connection refused/g)).toHaveLength(1);
     });
-    for (const value of ["dark", "light"]) {
-      await page.send("Emulation.setEmulatedMedia", {
-        features: [{ name: "prefers-color-scheme", value }],
-      });
+    for (const value of ["dark", "light"] as const) {
+      await page.emulateMedia({ colorScheme: value });
       expect(await userOf(page).accessibilityProblems({})).toEqual([]);
       await keepPicture(value);
     }
@@ -363,12 +359,8 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
     await apply(example.replace(...secretKey("password")));
     await kubectl("rollout status deployment/site");
     await kubectl("create rolebinding viewer --clusterrole=view --serviceaccount=default:default");
-    await using viewer = await openPage(`${cluster.state.server}/console/${VIEW}`, [
-      "--ignore-certificate-errors",
-    ]);
-    await userOf(viewer).waitForLoad();
-    await userOf(viewer).fill("#token", (await kubectl("create token default")).trim());
-    await userOf(viewer).click("Sign in");
+    await using viewer = await page.openWindow(`${cluster.state.server}/console/${VIEW}`);
+    await userOf(viewer).signIn((await kubectl("create token default")).trim());
     await viewer.waitForText("Secret\ndb\nUnknown");
     await eventually(async () => expect(await marksOn(viewer)).toEqual([]));
   });

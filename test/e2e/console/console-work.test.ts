@@ -10,14 +10,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ConsoleCommand, startConsoleCommand } from "../../../src/console/testing/command.ts";
 import { type User, userOf } from "../../../src/console/testing/user.ts";
-import { type BrowserPage, openPage } from "../../../src/testing/chromium.ts";
+import { type BrowserPage, openPage } from "../../../src/testing/browser.ts";
 import { isExhaustive, lacks } from "../../../src/testing/needs.ts";
 import { program, TestCluster, until } from "../support/cluster.ts";
 import { BOX, buildBox } from "../support/images.ts";
 import { root } from "../support/tools.ts";
 
 const pictures = process.env.KUBUN_PICTURES;
-const CTRL = 2;
 
 describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
   let cluster: TestCluster;
@@ -34,7 +33,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await buildBox(cluster);
     await cluster.kubectl(["apply", "-f", join(root, "test/e2e/testdata/console-work.yaml")]);
     served = await startConsoleCommand([...program, "console", "--name=shop"]);
-    page = await openPage(served.signInUrl, ["--window-size=1366,768"]);
+    page = await openPage(served.signInUrl, { viewport: { width: 1366, height: 768 } });
     user = userOf(page);
     await until(
       "the second start",
@@ -64,23 +63,15 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
   const names = (kind: string) =>
     cluster.kubectl(["get", kind, "-o", "jsonpath={.items[*].metadata.name}"]);
   const get = async (url: string, headers = {}) => (await fetch(url, { headers })).text();
-  const press = async (...keys: string[]) => {
-    for (const key of keys) await page.press(key);
-  };
+  const press = (...keys: string[]) => user.press(...keys);
   /** Shows the pods that have this text, with the first one selected. */
   const find = async (text: string) => {
     await user.navigate("#/pods?namespace=default");
     await has(".rows", pod);
     await press("/");
-    await page.type(text);
+    await page.keyboard.insertText(text);
     await press("Enter");
     await holds("document.activeElement.matches('.rows')");
-  };
-  const edit = async (text: string) => {
-    await holds("document.querySelector('.cm-content')");
-    await page.evaluate("document.querySelector('.cm-content').focus()");
-    await page.press("a", CTRL);
-    await page.type(text);
   };
   /**
    * Checks the view with axe, and that it fits a phone. CI checks those that console.test.ts has no
@@ -92,19 +83,13 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
       ...(pictures ? [[960, 700] as const] : []),
       [390, 844],
       [1366, 768],
-    ]) {
-      await page.send("Emulation.setDeviceMetricsOverride", {
-        width,
-        height,
-        deviceScaleFactor: 1,
-        mobile: false,
-      });
+    ] as const) {
+      await page.setViewportSize({ width, height });
       await holds(
         `innerWidth === ${width} && [document.documentElement, document.querySelector("main")].every((box) => box.scrollWidth <= box.clientWidth)`,
       );
       if (!pictures) continue;
-      const { data } = (await page.send("Page.captureScreenshot")) as { data: string };
-      await Bun.write(join(pictures, `work-${name}-${width}.png`), Buffer.from(data, "base64"));
+      await page.screenshot({ path: join(pictures, `work-${name}-${width}.png`) });
     }
     expect(await user.accessibilityProblems({})).toEqual([]);
   };
@@ -130,7 +115,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
 
   test("the search finds an object by part of its name", async () => {
     await press(":");
-    await page.type("front");
+    await page.keyboard.insertText("front");
     await has("#matches", "Deployment in default");
     await inspect("search");
     await press("Enter");
@@ -143,11 +128,8 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await has(".log", "FATAL on the first start");
     await press("l");
     await shows("Earlier lines than the last 1000 of a container are not loaded.");
-    await page.evaluate(
-      "URL.createObjectURL = (file) => (file.text().then((text) => (window.downloaded = text)), '#'); HTMLAnchorElement.prototype.click = new Proxy(HTMLAnchorElement.prototype.click, { apply: (click, link) => link.download || click.call(link) })",
-    );
-    await user.click("Download");
-    await holds("window.downloaded?.trimEnd().split('\\n').length === 3001");
+    const [download] = await Promise.all([page.waitForEvent("download"), user.click("Download")]);
+    expect((await Bun.file(await download.path()).text()).trimEnd().split("\n")).toHaveLength(3001);
     await user.fill("input[type=search]", "very first");
     await holds(`${textOf(".log")} === "the very first line"`);
   });
@@ -209,16 +191,11 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await press(" ", "j", " ", "j", " ");
     await shows("3 selected");
     await inspect("list");
-    await page.send("Emulation.setDeviceMetricsOverride", {
-      width: 960,
-      height: 700,
-      deviceScaleFactor: 1,
-      mobile: false,
-    });
+    await page.setViewportSize({ width: 960, height: 700 });
     const edges = (row: number) =>
       `[...document.querySelectorAll(".rows [role=row]")[${row}].children].map((cell) => cell.offsetLeft).join()`;
     await holds(`innerWidth === 960 && ${edges(0)} === ${edges(1)}`);
-    await page.press("d", CTRL);
+    await user.press("Control+d");
     await has(
       "dialog",
       "Delete 3 Pods\n\nIn cluster shop, namespace default\n\nold-1\nold-2\nold-3",
@@ -251,13 +228,13 @@ metadata: {name: blog}
 spec: {ports: [{port: 80}]}
 `;
     await user.navigate("#/deployments.apps?new=");
-    await edit(manifest("replica"));
+    await user.edit(manifest("replica"));
     await user.click("Create");
     await shows('Line 9: unknown field "spec.replica"');
     await has(".cm-problem", "replica: 0");
     expect(await names("namespaces")).not.toContain("blog");
     await inspect("create");
-    await edit(manifest("replicas"));
+    await user.edit(manifest("replicas"));
     await user.click("Create");
     await shows("Created Namespace blog, Deployment blog, Service blog.");
     await has(".dock", 'hides previous definition of "A"');
@@ -273,8 +250,8 @@ spec: {ports: [{port: 80}]}
     await holds(
       "document.activeElement.matches('.cm-content') && document.activeElement.innerText.includes('kind: Service')",
     );
-    await page.press("End", CTRL);
-    await page.type("colour: red\n");
+    await user.press("Control+End");
+    await page.keyboard.insertText("colour: red\n");
     await has(".dock", "Unsaved Service cart");
     await user.click("Summary");
     await shows("DNS name");
@@ -282,7 +259,7 @@ spec: {ports: [{port: 80}]}
     await user.click("Review changes");
     await has(".problems", 'unknown field "colour"');
     await has(".cm-problem", "colour: red");
-    await edit(
+    await user.edit(
       "{apiVersion: v1, kind: Service, metadata: {name: cart}}\n---\n{apiVersion: v1, kind: Secret}",
     );
     await user.click("Review changes");

@@ -5,10 +5,10 @@
 // @long
 // @reads src/console/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type User, userOf } from "../../../src/console/testing/user.ts";
-import { type BrowserPage, openPage } from "../../../src/testing/chromium.ts";
+import { type BrowserPage, openPage } from "../../../src/testing/browser.ts";
 import { isExhaustive, lacks } from "../../../src/testing/needs.ts";
 import { eventually } from "../../../src/testing/until.ts";
 import { program, TestCluster, until } from "../support/cluster.ts";
@@ -119,14 +119,9 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     };
     await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(catalog) });
     const pki = (file: string) => join(cluster.dataDir, "pki", file);
-    page = await openPage(
-      `${cluster.state.server}/console/`,
-      ["--ignore-certificate-errors", "--window-size=1280,800"],
-      {
-        cert: pki("admin.crt"),
-        key: pki("admin.key"),
-      },
-    );
+    page = await openPage(`${cluster.state.server}/console/`, {
+      certificate: { cert: pki("admin.crt"), key: pki("admin.key") },
+    });
     user = userOf(page);
   });
   afterAll(async () => {
@@ -188,17 +183,13 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       () => existsSync(opened) && readFileSync(opened, "utf8").trim(),
     );
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/console\/#code=/);
-    await page.send("Page.navigate", { url });
+    await page.goto(url);
     await page.until("location.protocol === 'http:'");
     await user.waitForLoad();
     await page.waitForText("kubernetes-admin");
-    expect(
-      JSON.stringify(
-        await page
-          .send("Page.getNavigationHistory")
-          .then(({ entries }) => (entries as { url: string }[]).map((one) => one.url)),
-      ),
-    ).not.toContain("code=");
+    const devTools = await page.context().newCDPSession(page);
+    const { entries } = await devTools.send("Page.getNavigationHistory");
+    expect(entries.map((one) => one.url).join()).not.toContain("code=");
   });
 
   test("nodes that share a machine count once, and pods have CPU and memory columns", async () => {
@@ -248,8 +239,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await page.waitForText("INFO GET /cart 200");
     await go("#/pods/shop/WEB/terminal");
     await page.until("document.activeElement.closest('.shell')");
-    for (const key of "echo $((6*7)) of them") await page.press(key);
-    await page.press("Enter");
+    await page.keyboard.type("echo $((6*7)) of them\n");
     await page.until("document.querySelector('.shell').innerText.includes('42 of them')");
   });
 
@@ -262,9 +252,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
 
   const keepPicture = async (name: string) => {
     if (!pictures) return;
-    mkdirSync(pictures, { recursive: true });
-    const { data } = (await page.send("Page.captureScreenshot")) as { data: string };
-    await Bun.write(join(pictures, `${name}.png`), Buffer.from(data, "base64"));
+    await page.screenshot({ path: join(pictures, `${name}.png`) });
   };
 
   // Colors are those of a scheme on every screen; all else is the same in both.
@@ -278,19 +266,12 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       height: 800,
       rules: { runOnly: ["color-contrast"] },
     },
-  ];
+  ] as const;
   for (const screen of screens)
     test(`axe finds nothing wrong with any view, and each fits the screen: ${screen.name}`, async () => {
       const { scheme, width, height, rules } = screen;
-      await page.send("Emulation.setEmulatedMedia", {
-        features: [{ name: "prefers-color-scheme", value: scheme }],
-      });
-      await page.send("Emulation.setDeviceMetricsOverride", {
-        width,
-        height,
-        deviceScaleFactor: 1,
-        mobile: width < 600,
-      });
+      await page.emulateMedia({ colorScheme: scheme });
+      await page.setViewportSize({ width, height });
       const found: string[] = [];
       const inspect = async (name: string, withAxe = true) => {
         if (withAxe)

@@ -4,7 +4,7 @@
 // @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { openPage } from "../../../src/testing/chromium.ts";
+import { openPage } from "../../../src/testing/browser.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { eventually } from "../../../src/testing/until.ts";
@@ -217,12 +217,11 @@ test.skipIf(lacks(exhaustive, "oauth2-proxy", "chromium"))(
       "oauth2-proxy serves",
       async () => (await curl(`http://${proxy.host}:${proxy.port}/ping`)).stdout === "OK",
     );
-    await using page = await openPage(`http://app.localhost:${port}/page?a=1&b=2`, [
-      "--ignore-certificate-errors",
-      "--no-proxy-server",
-    ]);
+    await using page = await openPage(`http://app.localhost:${port}/page?a=1&b=2`, {
+      args: ["--no-proxy-server"],
+    });
     await page.waitForText("Sign in as Ann");
-    await page.evaluate("document.links[0].click()");
+    await page.click("a");
     await page.waitForText("ann@example.com at http://app.localhost/page?a=1&b=2");
   },
 );

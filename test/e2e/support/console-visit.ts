@@ -1,9 +1,9 @@
 // `bun console-visit.ts SIGN-IN-URL`: uses the console of a cluster that runs examples/hello.
 // A program of its own, because Chromium has to be in the network namespace of that cluster.
 import { userOf } from "../../../src/console/testing/user.ts";
-import { openPage } from "../../../src/testing/chromium.ts";
+import { openPage } from "../../../src/testing/browser.ts";
 
-await using page = await openPage(process.argv[2]!, ["--window-size=1280,800"]);
+await using page = await openPage(process.argv[2]!);
 const user = userOf(page);
 await user.waitForLoad();
 await user.navigate("#/pods");

@@ -3,7 +3,7 @@
 import { expect } from "bun:test";
 import { appendFileSync, cpSync } from "node:fs";
 import { join } from "node:path";
-import { type BrowserPage, openPage } from "../../../src/testing/chromium.ts";
+import { type BrowserPage, openPage } from "../../../src/testing/browser.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { ok, until } from "./cluster.ts";
 import { root } from "./tools.ts";
@@ -40,7 +40,7 @@ async function visit(dir: string, command: "dev" | "preview"): Promise<void> {
     },
   );
   await until("Vite", () => fetch(url));
-  await using page = await openPage(url, [ONLY_LOOPBACK]);
+  await using page = await openPage(url, { args: [ONLY_LOOPBACK] });
   await page.waitForText("runs on simulated-");
   const nodes =
     'kubun.createApp(cluster, { token: false }).request("/api/v1/nodes").then((response) => response.json())';
@@ -65,7 +65,7 @@ async function visit(dir: string, command: "dev" | "preview"): Promise<void> {
   const moved = await podsOf(page);
   expect(moved).toEqual(Array(3).fill(expect.stringMatching(/simulated-[12]$/)));
   await page.evaluate("delete globalThis.cluster");
-  await page.send("Page.reload");
+  await page.reload();
   await page.until("globalThis.cluster");
   expect(await podsOf(page)).toEqual(moved);
 

@@ -11,7 +11,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node
 import { dirname, join } from "node:path";
 import { bridgeName } from "../../../src/network/bridge.ts";
 import { MIB } from "../../../src/platform/byte-size.ts";
-import { openPage } from "../../../src/testing/chromium.ts";
+import { openPage } from "../../../src/testing/browser.ts";
 import { containers, lacks } from "../../../src/testing/needs.ts";
 import { ok, TestCluster, until } from "../support/cluster.ts";
 import { root, viteModules, vitestModules } from "../support/tools.ts";
@@ -90,7 +90,7 @@ test.skipIf(lacks(...containers, "chromium", "curl"))(
     await untilRolledOut(cluster);
     expect(await until("Vite", () => get("/visits"))).toBe("1");
 
-    await using page = await openPage(APP_URL, [ONLY_LOOPBACK]);
+    await using page = await openPage(APP_URL, { args: [ONLY_LOOPBACK] });
     await page.waitForText("Save 0");
     const source = join(project, "main.ts");
     for (let save = 1; save <= 12; save++) {
@@ -173,7 +173,7 @@ test.skipIf(lacks(...containers, "chromium", "curl", "node"))(
     }
 
     await using server = serveUnrelatedPage();
-    await using page = await openPage(server.url.href, [ONLY_LOOPBACK]);
+    await using page = await openPage(server.url.href, { args: [ONLY_LOOPBACK] });
     await page.until("answered > 0");
 
     await apply(cluster, manifest("deployment.yaml").replace("app:dev", await editTestAndBuild(0)));
