@@ -155,44 +155,41 @@ function loopbackAddress(family: 4 | 6, port: number): Buffer {
   return address;
 }
 
-/**
- * The poll interval for a pending connect, in milliseconds. A loopback connect usually completes
- * without polling.
- */
-const CONNECT_POLL = 5;
+/** The longest poll interval for a pending connect, in milliseconds. */
+const MAX_CONNECT_POLL = 50;
 
 /**
- * Connects to a TCP port of a namespace's loopback. A socket belongs to the
- * namespace it was made in wherever it is used later. Resolves with a
- * non-blocking descriptor that the caller owns; rejects with the errno, or
- * after `timeout` milliseconds.
+ * Opens a TCP connection from a namespace. A socket belongs to the namespace it was made in,
+ * wherever it is used later. Resolves with a non-blocking descriptor that the caller owns; rejects
+ * with the errno, or with ETIMEDOUT after `timeout` milliseconds.
+ * @param address a sockaddr_in or sockaddr_in6
  */
-export async function connectLoopback(
+export async function connectFrom(
   pinPath: string,
-  family: 4 | 6,
-  port: number,
-  timeout = 10_000,
+  address: Uint8Array,
+  timeout: number,
 ): Promise<number> {
   const fd = inNamespace("net", pinPath, () =>
     checkSyscall(
-      libc().socket(
-        family === 4 ? AF_INET : AF_INET6,
-        SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC,
-        0,
-      ),
+      libc().socket(address[0]!, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0),
       "socket",
     ),
   );
-  const address = loopbackAddress(family, port);
-  const deadline = Date.now() + timeout;
+  const began = performance.now();
   try {
-    // Repeating connect(2) returns the result of the first call.
+    // Repeating connect(2) returns the result of the first call. Within a machine, the second
+    // call usually has it.
     while (libc().connect(fd, ptr(address), address.length) !== 0) {
       const e = errno();
       if (e === Errno.EISCONN) break;
-      if ((e !== Errno.EINPROGRESS && e !== Errno.EALREADY) || Date.now() > deadline)
-        throw new SystemError(`connect to port ${port}`, e);
-      if (e === Errno.EALREADY) await delay(CONNECT_POLL);
+      if (e === Errno.EINPROGRESS) continue;
+      const waited = performance.now() - began;
+      if (e !== Errno.EALREADY || waited > timeout)
+        throw new SystemError(
+          `connect to port ${(address[2]! << 8) | address[3]!}`,
+          e === Errno.EALREADY ? Errno.ETIMEDOUT : e,
+        );
+      await delay(Math.min(MAX_CONNECT_POLL, 1 + waited / 4));
     }
     return fd;
   } catch (error) {
@@ -200,6 +197,14 @@ export async function connectLoopback(
     throw error;
   }
 }
+
+/** Like `connectFrom`, to a port of the namespace's loopback. */
+export const connectLoopback = (
+  pinPath: string,
+  family: 4 | 6,
+  port: number,
+  timeout = 10_000,
+): Promise<number> => connectFrom(pinPath, loopbackAddress(family, port), timeout);
 
 export interface LinkCounters {
   name: string;

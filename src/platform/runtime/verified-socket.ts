@@ -12,15 +12,24 @@ const isAboutCertificate = (error: NodeJS.ErrnoException | null): boolean =>
   typeof error?.code === "string" && !/^(E[A-Z]+$|ERR_SSL_)/.test(error.code);
 
 /**
+ * Makes a TCP connection by other means than the runtime's, and resolves with its descriptor.
+ * @param timeout milliseconds after which the caller has given up
+ */
+export type OpenTcp = (address: HostPort, timeout: number) => Promise<number>;
+
+/**
  * Like `runtime.connect`, with or without TLS. The caller writes nothing until `handshake` reports a
  * success, which means that the server is verified. A connection that is refused is closed.
+ * @param fd a connection to the address that is open already
  */
 export async function connectSocket<T>(
   address: HostPort,
   handler: SocketHandler<T>,
   tls: ClientTlsOptions | undefined,
+  fd?: number,
 ): Promise<Socket<T>> {
-  if (!tls) return await runtime.connect(address, handler);
+  const endpoint = fd === undefined ? address : { fd };
+  if (!tls) return await runtime.connect(endpoint, handler);
   const verifies = tls.rejectUnauthorized !== false;
   const serverName = serverNameOf(tls, address.host);
   let isAccepted = false;
@@ -50,7 +59,7 @@ export async function connectSocket<T>(
   };
   // The runtime's verdict is not used. It gets the CAs so that it does not load its own.
   const ca = verifies ? usableCAs(tls.ca) : undefined;
-  return await runtime.connect(address, verifying, {
+  return await runtime.connect(endpoint, verifying, {
     ...tls,
     serverName: tls.serverName && serverName,
     ca,

@@ -1,4 +1,5 @@
 // The pooled connections of a reverse proxy to one server.
+import type { OpenTcp } from "../../platform/runtime/verified-socket.ts";
 import type { Http1Client } from "../http1/client.ts";
 import type { HeaderCasing } from "../http1/names.ts";
 import type { Exchange } from "../model/exchange.ts";
@@ -11,6 +12,7 @@ export interface OriginOptions {
   readonly tls?: TlsClientOptions | undefined;
   /** For HTTP/1.1. */
   readonly connect?: Connect | undefined;
+  readonly openTcp?: OpenTcp | undefined;
   /** Milliseconds. Default 30 000. */
   readonly connectTimeout?: number;
   /** The maximum number of idle HTTP/1.1 connections. Default 0. */
@@ -85,11 +87,12 @@ export class Origin {
       this.#unused = Math.min(this.#unused, this.#idle.length);
       return this.#lend(idle, borrower);
     }
-    const { tls, connectTimeout = 30_000 } = this.#options;
+    const { tls, openTcp, connectTimeout = 30_000 } = this.#options;
     this.#connect((host) =>
       dialHttp1(host, this.port, {
         tls,
         connect: this.#options.connect,
+        openTcp,
         connectTimeout,
         onIdle: this.#release,
         onClosed: this.#removeIdle,
@@ -162,9 +165,9 @@ export class Origin {
     if (this.#waiting) return void this.#waiting.push(borrower);
     const waiting = [borrower];
     this.#waiting = waiting;
-    const { tls, connectTimeout = 30_000 } = this.#options;
+    const { tls, openTcp, connectTimeout = 30_000 } = this.#options;
     this.#connect((host) =>
-      dial({ host, port: this.port }, { ...(tls && { tls }), connectTimeout, keepalive }),
+      dial({ host, port: this.port }, { ...(tls && { tls }), openTcp, connectTimeout, keepalive }),
     ).then(
       (client) => {
         this.#waiting = this.failedAt = undefined;

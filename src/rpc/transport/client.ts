@@ -4,7 +4,11 @@ import type { Socket as NodeSocket } from "node:net";
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
-import { adoptSocket, connectSocket } from "../../platform/runtime/verified-socket.ts";
+import {
+  adoptSocket,
+  connectSocket,
+  type OpenTcp,
+} from "../../platform/runtime/verified-socket.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionEvents, ConnectionOptions } from "../http2/options.ts";
@@ -18,6 +22,7 @@ export type Connect = () => Promise<NodeSocket>;
 export interface DialOptions extends ConnectionOptions {
   tls?: TlsClientOptions;
   connect?: Connect | undefined;
+  openTcp?: OpenTcp | undefined;
   keepalive?: Keepalive;
   /** Milliseconds until the attempt fails. Default 20 000. */
   connectTimeout?: number;
@@ -121,11 +126,13 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
       ? options.connect().then((socket) => adoptSocket(socket, handler))
       : "unix" in address
         ? runtime.connect(address, handler)
-        : withResolvedAddress(address.host, address.port, (host) =>
+        : withResolvedAddress(address.host, address.port, async (host) =>
             connectSocket(
               { host, port: address.port },
               handler,
               options.tls && clientTls(options.tls, address.host),
+              options.openTcp &&
+                (await options.openTcp({ host, port: address.port }, connectTimeout)),
             ),
           );
     connecting.then(

@@ -2,7 +2,11 @@
 
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
-import { adoptSocket, connectSocket } from "../../platform/runtime/verified-socket.ts";
+import {
+  adoptSocket,
+  connectSocket,
+  type OpenTcp,
+} from "../../platform/runtime/verified-socket.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import type { Connect } from "./client.ts";
@@ -13,6 +17,7 @@ import { clientTls } from "./tls.ts";
 export interface Http1DialOptions {
   tls?: TlsClientOptions | undefined;
   connect?: Connect | undefined;
+  openTcp?: OpenTcp | undefined;
   /** Milliseconds until the attempt fails. */
   connectTimeout: number;
   /** The connection can take another request. */
@@ -89,8 +94,13 @@ export function dialHttp1(
   const connect = async () =>
     options.connect
       ? adoptSocket(await options.connect(), handler)
-      : withResolvedAddress(host, port, (ip) =>
-          connectSocket({ host: ip, port }, handler, tls && clientTls(tls, host, "http/1.1")),
+      : withResolvedAddress(host, port, async (ip) =>
+          connectSocket(
+            { host: ip, port },
+            handler,
+            tls && clientTls(tls, host, "http/1.1"),
+            options.openTcp && (await options.openTcp({ host: ip, port }, connectTimeout)),
+          ),
         );
   connect().catch(fail);
   return promise;

@@ -90,11 +90,17 @@ export async function connect<T>(
   tls?: ClientTlsOptions,
 ): Promise<Socket<T>> {
   const options = { allowHalfOpen: true };
-  if ("fd" in address) return open(denoNative.streamOf(address.fd, options), handler);
-  const to = "unix" in address ? { path: address.unix } : address;
-  const socket = tls
-    ? tlsModule().connect({ ...to, ...options, ...clientTlsOptions(tls) })
-    : net().connect({ ...to, ...options });
+  const secure = (to: object): TLSSocket =>
+    tlsModule().connect({ ...to, ...options, ...clientTlsOptions(tls!) });
+  let socket: NodeSocket;
+  if ("fd" in address) {
+    socket = denoNative.streamOf(address.fd, options);
+    if (!tls) return open(socket, handler);
+    socket = secure({ socket });
+  } else {
+    const to = "unix" in address ? { path: address.unix } : address;
+    socket = tls ? secure(to) : net().connect({ ...to, ...options });
+  }
   const { promise, resolve, reject } = Promise.withResolvers<Socket<T>>();
   socket.on("error", reject);
   socket.once(tls ? "secureConnect" : "connect", () => resolve(open(socket, handler)));
