@@ -10,6 +10,7 @@ import { serviceLink } from "../../proxy/userspace-names.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
+import { publishesGateway } from "../model/ingress-ports.ts";
 import { firstNodeAddress, nodeHome, proxyTable } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { Progress } from "../processes/progress.ts";
@@ -62,9 +63,9 @@ export async function firewallReconciler(
     await transitGuard.ensure();
     await ensureOtherTables?.();
   };
-  // The node's address leads to the gateway through the input hook, unlike to a pod.
+  // The gateway's Services lead to it through the input hook, unlike to a pod.
   const gateway =
-    cluster.loadBalancerAddress && !isUserspace
+    (cluster.loadBalancerAddress || publishesGateway(cluster)) && !isUserspace
       ? [...new Set([firstNodeAddress(cluster), ...(guard?.settings?.nodeAddresses ?? [])])]
           .filter((ip) => familyOf(ip) === familyOf(cluster.serviceCidr))
           .map(anyoneTo)

@@ -13,3 +13,8 @@ export const ingressPortsFile = (dataDir: string): string =>
 
 export const readIngressPorts = (dataDir: string): IngressPorts =>
   tryReadJson<IngressPorts>(ingressPortsFile(dataDir)) ?? {};
+
+/** Whether the user serves Ingresses and Gateways to other machines. */
+export const publishesGateway = (spec: {
+  ingressAddress?: readonly string[] | undefined;
+}): boolean => spec.ingressAddress?.some((ip) => ip === "0.0.0.0" || ip === "::") ?? false;

@@ -15,6 +15,7 @@ import { hostBridge } from "../machine/hosts/namespaces.ts";
 import { applicableSysctls, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
 import { uplinkWithAddress } from "../machine/uplink.ts";
 import { cidrsOf, hasIPv6, hostCidrV6 } from "../model/dual-stack.ts";
+import { publishesGateway } from "../model/ingress-ports.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { cniConfDirOf, flowTable, policyTable } from "../model/node-layout.ts";
 import type { NodeContext } from "./context.ts";
@@ -145,8 +146,7 @@ async function startGuardReconciler(
       network,
       podCidrs: cidrsOf(cluster, "podCidr"),
       isRouted: podNet.underlayRequirements?.isRouted ?? true,
-      publishesGateway:
-        cluster.ingressAddress?.some((ip) => ip === "0.0.0.0" || ip === "::") ?? false,
+      publishesGateway: publishesGateway(cluster),
       hasProxy,
     }),
   );

@@ -183,6 +183,14 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
       expect(await host.sh("iptables -S INPUT")).toContain("-d 10.244.0.1/32");
       await host.sh(`${up} ''`);
       expect(await host.sh("iptables -S INPUT")).not.toContain("-d 10.244.0.1/32");
+
+      await host.sh(`iptables -D FORWARD ${deny}; iptables -D INPUT ${deny}`);
+      const ip = await field(host, "ingress", ".items[0].status.loadBalancer.ingress[0].ip");
+      const address = { address: `${ip} 80` };
+      const targets = { ...address, ...ingress, endpoint: all.endpoint };
+      await expectReached(neighbor, targets, {});
+      await host.sh("kubun up --name dev --detach --ingress-address 0.0.0.0");
+      await expectReached(neighbor, targets, address);
       await host.sh("kubun down --name dev --grace-period 0");
     },
     TIMEOUT,
