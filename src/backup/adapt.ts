@@ -186,7 +186,7 @@ export function cidrsForCopy(
 }
 
 /**
- * The network of the nodes' hosts, which policies name to admit the Ingress controller. It stays
+ * The network of the nodes' hosts, which policies name to admit node ports. It stays
  * unless the machine or another cluster has it, also one that is stopped.
  */
 export function hostCidrForCopy(cluster: ClusterFile): string | undefined {

@@ -77,7 +77,7 @@ export class ClassController {
 
   /**
    * @param adoptedClasses the value of --ingress-class
-   * @param onDemand is called whenever something changes while `isNeeded` is true
+   * @param onDemand is called whenever `isNeeded` may have changed
    */
   constructor(
     transport: ApiTransport,
@@ -134,7 +134,7 @@ export class ClassController {
   async #sync(key: string): Promise<void> {
     if (key === "classes") await this.#reconcile();
     else if (key === "unserved") this.#reportUnserved();
-    else if (this.isNeeded) this.#onDemand();
+    else this.#onDemand();
   }
 
   #reportUnserved(): void {

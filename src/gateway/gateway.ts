@@ -2,8 +2,8 @@
 // and publishes statuses.
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
-import type { BackendReport } from "../api/rules/backend-events.ts";
-import { familyOf, parseNetwork } from "../api/rules/ip.ts";
+import { type BackendReport, isConnectTimeout } from "../api/rules/backend-events.ts";
+import { familyOf, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { isInUserspaceMode } from "../api/rules/proxy-mode.ts";
 import { unknownClient } from "../api/rules/unknown-client.ts";
 import { endpointSlices, keyOf, services } from "../client/resources.ts";
@@ -23,15 +23,17 @@ import type { Plan } from "./core/model.ts";
 import { buildPlan } from "./core/plan.ts";
 import { BackendMonitor } from "./data/backend-monitor.ts";
 import { Balancer } from "./data/balancer.ts";
+import { preferringFamilyOf, systemResolver } from "./data/external.ts";
 import type { DataPath } from "./data/port.ts";
 import { HostPorts, ServicePorts } from "./data/ports.ts";
 import { Telemetry } from "./data/telemetry.ts";
 import { Leadership } from "./leadership.ts";
+import type { BackendNetwork } from "./model/backend-network.ts";
 import { usableAddresses } from "./model/host-ports.ts";
 import { LocalhostCertificates } from "./model/localhost-ca.ts";
 import type { RuleSource } from "./model/table.ts";
 import { Publisher } from "./publisher.ts";
-import { type GatewaySettings, gatewayOptions } from "./settings.ts";
+import { type GatewaySettings, gatewayOptions, type LiveSettings } from "./settings.ts";
 
 const log = logger("gateway");
 
@@ -54,6 +56,8 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
   clientRecordDir?: string;
   /** Signs the certificates of names below localhost that have no Secret. */
   localhostCa?: KeyPair;
+  /** Default: the network of this process. */
+  backendNetwork?: BackendNetwork;
 }
 
 /** Milliseconds in which changes are gathered into one plan. */
@@ -65,7 +69,8 @@ const API_SERVICE = "default/kubernetes";
 
 export class Gateway implements Component {
   readonly name = "gateway";
-  readonly #settings: GatewaySettings;
+  #settings: GatewaySettings;
+  readonly #backendNetwork: BackendNetwork | undefined;
   readonly #caches: Caches;
   readonly #dataPath: DataPath;
   readonly #servicePorts: ServicePorts;
@@ -93,11 +98,17 @@ export class Gateway implements Component {
     isAddon = false,
     clientRecordDir,
     localhostCa,
+    backendNetwork,
     ...given
   }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
     this.#settings = settings;
-    const balancer = new Balancer((service) => this.#caches.slicesOf(service));
+    this.#backendNetwork = backendNetwork;
+    const balancer = new Balancer(
+      (service) => this.#caches.slicesOf(service),
+      preferringFamilyOf(advertiseAddress, systemResolver),
+      backendNetwork?.openTcp,
+    );
     this.#caches = new Caches(transport, nodeName, {
       onChange: () => this.#queue.addAfter("serve", BATCH_DELAY),
       onEndpointsChange: (service) => {
@@ -113,7 +124,7 @@ export class Gateway implements Component {
       balancer,
       localhostCertificates: localhostCa && new LocalhostCertificates(localhostCa),
       telemetry: new Telemetry(settings.ingressAccessLog),
-      monitor: new BackendMonitor((source, report) => this.#reportBackend(source, report)),
+      monitor: new BackendMonitor((source, report) => void this.#reportBackend(source, report)),
       trustedProxies: settings.ingressTrustedProxies.map(parseNetwork),
       maxHeaderBytes: settings.ingressMaxHeaderBytes,
       clientTimeout: settings.ingressClientTimeout * 1000,
@@ -165,6 +176,14 @@ export class Gateway implements Component {
     this.#queue.start();
   }
 
+  /** Applies settings without closing a connection. */
+  reconfigure(settings: LiveSettings): void {
+    this.#settings = { ...this.#settings, ...settings };
+    this.#dataPath.telemetry.accessLog = settings.ingressAccessLog;
+    this.#dataPath.trustedProxies = settings.ingressTrustedProxies.map(parseNetwork);
+    this.#queue.add("serve");
+  }
+
   apiProblem(): string | undefined {
     return this.#caches.informers.troubleWith(services, endpointSlices);
   }
@@ -189,7 +208,16 @@ export class Gateway implements Component {
     this.#dataPath.balancer.close();
   }
 
-  #reportBackend(source: RuleSource, report: BackendReport): void {
+  /** Adds the network policy that a timeout is due to. */
+  async #explain(report: BackendReport): Promise<BackendReport> {
+    const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(report.address ?? "") ?? [];
+    if (!isConnectTimeout(report.cause ?? "") || !parseAddress(host)) return report;
+    const policy = await this.#backendNetwork?.explainTimeout(host, Number(port));
+    return policy ? { ...report, cause: `${report.cause}; ${policy}` } : report;
+  }
+
+  async #reportBackend(source: RuleSource, observed: BackendReport): Promise<void> {
+    const report = await this.#explain(observed);
     const { service, address, cause } = report;
     const route = `${source.kind}/${source.namespace}/${source.name}`;
     const fields = { route, service, ...(address && { endpoint: address }) };
@@ -238,6 +266,8 @@ export class Gateway implements Component {
   }
 
   async #publish(): Promise<void> {
+    // An address in a status means that requests reach the backends.
+    await this.#backendNetwork?.settled();
     if (!(await this.#leadership.mayPublish())) return;
     const { serviceErrors } = this.#publisher;
     const before = [...serviceErrors];

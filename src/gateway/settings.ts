@@ -84,3 +84,9 @@ export const gatewayOptions = {
 };
 
 export type GatewaySettings = Settings<typeof gatewayOptions>;
+
+/** The settings that a gateway can change while it serves. The others belong to its listeners. */
+export type LiveSettings = Pick<
+  GatewaySettings,
+  "ingressClass" | "ingressAccessLog" | "ingressIgnoreRestrictions" | "ingressTrustedProxies"
+>;

@@ -423,13 +423,14 @@ export class Kubelet implements Component {
     return this.#shutdown?.shutDown();
   }
 
-  /** Runs the pods of --pod-manifest-path and --manifest-url, if there is one. */
+  /** Runs the static pods, if they have a source. */
   async #staticPods(
     manager: PodManager,
     context: PodContext,
     mirrors: MirrorPodReconciler,
   ): Promise<StaticPodSource | undefined> {
-    if (!this.#options.staticPodPath && !this.#options.staticPodURL) return undefined;
+    const { staticPodPath, staticPodURL, addonPodPath } = this.#options;
+    if (!staticPodPath && !staticPodURL && !addonPodPath) return undefined;
     const { StaticPodSource } = await import("./static-pod-source.ts");
     const source = new StaticPodSource({ kubelet: this.#options, context, manager, mirrors });
     await source.start();

@@ -74,6 +74,8 @@ export interface KubeletOptions
   podWarnings?: ((pod: coreV1.Pod) => readonly PodWarning[]) | undefined;
   /** Resolves with why a pod must wait before it gets any volume or port. */
   holdBack?: ((pod: coreV1.Pod) => Promise<string | undefined>) | undefined;
+  /** A directory of static pods that the cluster itself writes, beside the user's `staticPodPath`. */
+  addonPodPath?: string | undefined;
   /** Returns what runs in place of a pod's spec. The API keeps the original. */
   adaptPod?: ((pod: coreV1.Pod) => coreV1.Pod) | undefined;
   /** Returns what the API gets in place of the status of a pod, which `adaptPod` may have changed. */

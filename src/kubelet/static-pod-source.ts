@@ -1,4 +1,4 @@
-// Runs the pods of --pod-manifest-path and --manifest-url.
+// Runs the pods of --pod-manifest-path and --manifest-url, and those of add-ons.
 import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { UNREF } from "../platform/time/clock.ts";
@@ -65,6 +65,8 @@ export class StaticPodSource {
           },
         }),
       );
+    if (kubelet.addonPodPath)
+      this.#sources.push(new StaticPods({ ...common, path: kubelet.addonPodPath }));
     if (url)
       this.#sources.push(
         new UrlPods({ ...common, url, headers, period: httpCheckFrequency, onDuplicate }),

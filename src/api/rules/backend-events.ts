@@ -14,6 +14,9 @@ export interface BackendReport {
   readonly cause?: string | undefined;
 }
 
+/** Whether a backend has not answered a connection attempt at all, as when a policy drops it. */
+export const isConnectTimeout = (cause: string): boolean => cause.includes("connection within");
+
 export function formatBackendReport({ service, address, cause }: BackendReport): string {
   const backend = `Service ${service}${address ? ` at ${address}` : ""}`;
   return cause === undefined ? `Reached ${backend} again` : `Failed to reach ${backend}: ${cause}`;

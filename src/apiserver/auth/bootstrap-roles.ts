@@ -122,6 +122,16 @@ const kubunRoles: Rules = {
     rule("list watch", "apiextensions.k8s.io", "customresourcedefinitions"),
     rule("list watch", "networking.k8s.io", "ingresses ingressclasses"),
     rule("update", "networking.k8s.io", "ingresses/status"),
+    // For naming the policy that blocks a backend.
+    rule("get", "core", "pods"),
+    rule("list", "core", "serviceaccounts"),
+    rule("list", "networking.k8s.io", "networkpolicies"),
+    rule(
+      "list",
+      CALICO,
+      "networkpolicies globalnetworkpolicies tiers networksets globalnetworksets",
+    ),
+    rule("list", "policy.networking.k8s.io", "clusternetworkpolicies"),
     rule("create", "coordination.k8s.io", "leases"),
     rule("get update", "coordination.k8s.io", "leases", "kubun-gateway"),
     rule(

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { PROXY_MODE_ANNOTATION } from "../../api/rules/proxy-mode.ts";
-import { GATEWAY_SERVICE_LABEL, SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
+import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { type ClusterObjects, findBlockedPorts } from "./blocked-ports.ts";
 
 const NODE = "192.0.2.1";
@@ -18,18 +18,25 @@ const slice = (label: string, address: string, name: string) => ({
   ports: [{ port: 80 }],
 });
 
-function closedTo(ingress: object[], { gateway = "192.0.2.2", mode = "" } = {}): string[] {
+const gateway = {
+  ...pod("", "10.0.0.4"),
+  metadata: {
+    name: "kubun-gateway-n",
+    namespace: "kube-system",
+    labels: { "k8s-app": "kubun-gateway" },
+  },
+};
+
+function closedTo(ingress: object[], { others = [] as object[], mode = "" } = {}): string[] {
   const objects = {
     namespaces: [],
     serviceAccounts: [],
     nodes: [{ metadata: { name: "n", annotations: { [PROXY_MODE_ANNOTATION]: mode } } }],
-    pods: [pod("web", "10.0.0.2"), pod("client", "10.0.0.3")],
-    endpointSlices: [
-      slice(SERVICE_NAME_LABEL, "10.0.0.2", "web"),
-      slice(GATEWAY_SERVICE_LABEL, gateway, "proxy"),
-    ],
+    pods: [pod("web", "10.0.0.2"), pod("client", "10.0.0.3"), gateway],
+    endpointSlices: [slice(SERVICE_NAME_LABEL, "10.0.0.2", "web")],
     networkPolicies: [
       { metadata: { name: "p", namespace: "x" }, spec: { podSelector: {}, ingress } },
+      ...others,
     ],
   };
   return findBlockedPorts("x", objects as unknown as ClusterObjects)
@@ -49,14 +56,23 @@ test.each<[string, object[], string[]]>([
   ["a running pod", fromApp("client"), ["gateway"]],
   ["the pod's own replicas", fromApp("web"), ["gateway"]],
   ["an outside network", [{ from: [{ ipBlock: { cidr: "198.51.100.0/24" } }] }], ["gateway"]],
-  ["the gateway's node", [{ from: [{ ipBlock: { cidr: "192.0.2.2/32" } }] }], []],
+  ["the gateway's node", [{ from: [{ ipBlock: { cidr: `${NODE}/32` } }] }], ["gateway"]],
+  [
+    "the gateway's pod",
+    [{ from: [{ namespaceSelector: {}, podSelector: { matchLabels: gateway.metadata.labels } }] }],
+    [],
+  ],
   ["the port", [{ ports: [{ port: 80 }] }], []],
 ])("a policy that allows %s closes the port to the other clients", (_, ingress, expected) => {
   expect(closedTo(ingress)).toEqual(expected);
 });
 
-test("no policy keeps the gateway from the pods of its own node", () => {
-  expect(closedTo([], { gateway: NODE })).toEqual(["pods"]);
+test("an egress policy of kube-system closes the port to the gateway", () => {
+  const denyEgress = {
+    metadata: { name: "p", namespace: "kube-system" },
+    spec: { podSelector: {}, policyTypes: ["Egress"] },
+  };
+  expect(closedTo([{}], { others: [denyEgress] })).toEqual(["gateway"]);
 });
 
 test("a node in userspace mode blocks nothing", () => {

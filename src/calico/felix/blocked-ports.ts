@@ -3,9 +3,10 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { protocols } from "../../api/rules/calico-values.ts";
 import type { BlockedPort } from "../../api/rules/connection.ts";
+import { isGatewayPod } from "../../api/rules/gateway-pod.ts";
 import { type Family, familyOf, formatAddress } from "../../api/rules/ip.ts";
 import { nodesWithoutPolicies } from "../../api/rules/proxy-mode.ts";
-import { GATEWAY_SERVICE_LABEL, SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
+import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { keyOf } from "../../client/resources.ts";
 import { podAddresses } from "./convert/kubernetes.ts";
 import { type Verdict, verdicts } from "./graph/verdict.ts";
@@ -35,7 +36,8 @@ class PortEvaluator {
   readonly #pods: ReadonlyMap<string, coreV1.Pod>;
   /** An address of each kind of pod, and of each network set. */
   readonly #clients: readonly string[];
-  readonly #gateway: string | undefined;
+  /** The addresses of the gateway's pods. Each control plane machine has one. */
+  readonly #gateways: readonly string[];
   readonly #unenforced: ReadonlySet<string | undefined>;
 
   constructor(objects: ClusterObjects) {
@@ -43,15 +45,14 @@ class PortEvaluator {
     const clients = distinct(running, identityOf);
     const networks = (objects.networkSets ?? []).flatMap(({ spec }) => spec?.nets?.[0] ?? []);
     this.#policies = policyGraph(objects);
-    for (const pod of clients) this.#policies.addPod(pod);
+    const gateways = running.filter(isGatewayPod);
+    for (const pod of [...clients, ...gateways]) this.#policies.addPod(pod);
     this.#pods = new Map(running.map((pod) => [keyOf(pod), pod]));
     this.#clients = [
       ...clients.flatMap(podAddresses),
       ...networks.map((net) => net.split("/")[0]!),
     ];
-    this.#gateway = objects.endpointSlices.find(
-      ({ metadata }) => metadata.labels?.[GATEWAY_SERVICE_LABEL],
-    )?.endpoints?.[0]?.addresses[0];
+    this.#gateways = gateways.flatMap(podAddresses);
     this.#unenforced = new Set(nodesWithoutPolicies(objects.nodes));
   }
 
@@ -61,12 +62,7 @@ class PortEvaluator {
       .filter(({ conditions }) => conditions?.ready !== false)
       .flatMap(({ targetRef }) => this.#pods.get(`${metadata.namespace}/${targetRef?.name}`) ?? [])
       .filter(({ spec }) => !this.#unenforced.has(spec.nodeName));
-    return distinct(pods, (pod) => `${this.#isBesideGateway(pod)} ${identityOf(pod)}`);
-  }
-
-  /** A node always reaches its own pods, and the gateway runs in its node's network. */
-  #isBesideGateway({ status }: coreV1.Pod): boolean {
-    return status?.hostIP === this.#gateway;
+    return distinct(pods, identityOf);
   }
 
   /** An address of each network that the pod's rules name. */
@@ -82,8 +78,9 @@ class PortEvaluator {
     const { graph, addPod } = this.#policies;
     const destination = addPod(pod);
     const family = familyOf(destination);
-    const from = (source: string): Verdict =>
-      verdicts(graph, { family, protocol, source, destination, destinationPort }).ingress!;
+    const judge = (source: string) =>
+      verdicts(graph, { family, protocol, source, destination, destinationPort });
+    const from = (source: string): Verdict => judge(source).ingress!;
     const mayConnect = (source: string): boolean =>
       source !== destination && familyOf(source) === family && from(source).allowed;
     // A policy that admits the pod's own namespace is sound even while the pod is alone there.
@@ -91,12 +88,16 @@ class PortEvaluator {
     const isOpen =
       [outsider[family], replica[family], ...this.#namedAddresses(destination)].some(mayConnect) ||
       this.#clients.some(mayConnect);
-    const gateway = this.#isBesideGateway(pod) ? undefined : this.#gateway;
-    const ofGateway = gateway && familyOf(gateway) === family ? from(gateway) : undefined;
+    const denialOf = (source: string): Verdict | undefined => {
+      const { egress, ingress } = judge(source);
+      return [egress, ingress].find((verdict) => verdict?.allowed === false);
+    };
+    const gateways = this.#gateways.filter((address) => familyOf(address) === family);
+    const blocked = gateways.find(denialOf);
     return {
       closedToPods: isOpen ? "" : explainVerdict(from(replica[family])),
-      closedToGateway: ofGateway?.allowed === false ? explainVerdict(ofGateway) : "",
-      gatewayAddress: this.#gateway ?? "",
+      closedToGateway: blocked ? explainVerdict(denialOf(blocked)) : "",
+      gatewayAddress: blocked ?? gateways[0] ?? "",
     };
   }
 }

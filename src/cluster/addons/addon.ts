@@ -30,6 +30,8 @@ export interface ControlPlaneContext extends ControlPlaneStartOptions, Published
   hadNodes: boolean;
   /** Returns the command that enters that node, which is empty if the node is the machine. */
   enterNode(): string[];
+  /** The CRI endpoint of that node, whichever its runtime is. */
+  runtimeEndpoint: string;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
   /** The components of this process that `status` lists. */
@@ -77,5 +79,5 @@ export interface Addon {
   /**
    * Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay.
    */
-  uninstall?(api: ApiTransport): Promise<unknown>;
+  uninstall?(api: ApiTransport, context: ControlPlaneContext): Promise<unknown>;
 }

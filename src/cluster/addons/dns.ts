@@ -1,12 +1,11 @@
 // The cluster's DNS server, and the Service kube-dns in front of it.
 
-import { existsSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { changingProcessFile } from "../model/change.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import {
   DNS_SERVICE_NAME,
@@ -18,7 +17,6 @@ import {
 } from "../model/dns-slice.ts";
 import { COREFILE_COPY } from "../model/layout.ts";
 import { firstNodeAddress } from "../model/node-layout.ts";
-import { isInstallerRunning } from "../model/service-start.ts";
 import { addonRunDir } from "../processes/addon-files.ts";
 import { AddonProcess } from "../processes/addon-process.ts";
 import { apiAccess } from "../processes/api-access.ts";
@@ -35,21 +33,17 @@ import {
 
 class DnsProcess extends AddonProcess {
   readonly #portFile: string;
-  readonly #changingProcessFile: string;
 
   constructor(context: ControlPlaneContext, settings: Omit<DnsProgramSettings, "portFile">) {
     const portFile = join(addonRunDir(context.cluster.runDir, "dns"), "port");
     // A process with another verbosity must not be adopted.
     const { verbosity } = context;
     super({ ...placementOf(context), name: "dns", settings: { ...settings, portFile, verbosity } });
-    this.#changingProcessFile = changingProcessFile(context.cluster);
     this.#portFile = portFile;
   }
 
-  override async stop(): Promise<void> {
-    // Pods keep running through a change of the settings, and so does their DNS server.
-    if (existsSync(this.#changingProcessFile) || isInstallerRunning()) return this.release();
-    await super.stop();
+  override async terminate(): Promise<void> {
+    await super.terminate();
     // Delete the saved port, because another program may take that port before the next start.
     if (this.address !== "") rmSync(this.#portFile, { force: true });
   }

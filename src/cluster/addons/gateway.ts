@@ -15,9 +15,11 @@ import { type GatewaySettings, gatewayOptions } from "../../gateway/settings.ts"
 import { clientRecordDirOf } from "../../network/relay/client-records.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
+import { terminateGroup } from "../processes/process-group.ts";
 import { type ControlPlaneContext, placementOf } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
 import { OnDemandGateway } from "./gateway/on-demand.ts";
+import { removeGatewayPod } from "./gateway/pod.ts";
 
 export async function startGateway(
   context: ControlPlaneContext,
@@ -39,6 +41,7 @@ export async function startGateway(
       ...settings,
       advertiseAddress: nodeIp,
       nodeName: nodeName(cluster, 0),
+      runtimeSocket: context.runtimeEndpoint.replace(/^unix:(\/\/)?/, ""),
       clientRecordDir: clientRecordDirOf(cluster.runDir),
     },
     credentials: () =>
@@ -89,10 +92,13 @@ async function removeClass(
 }
 
 /**
- * Deletes the gateway's classes and Services. The CRDs stay, because deleting them would delete the
+ * Deletes the gateway's pod, classes and Services. The CRDs stay, because deleting them would delete the
  * user's Gateways and routes.
  */
-export async function removeGateway(api: ApiTransport): Promise<void> {
+export async function removeGateway({ api, dir, cluster }: ControlPlaneContext): Promise<void> {
+  // A process that has outlasted the last main process would create the Services again.
+  await terminateGroup(dir, "addon gateway");
+  removeGatewayPod(cluster.runDir);
   await Promise.all([removeClass(api, ingressClasses), removeClass(api, gatewayClasses)]);
   const { items } = await resource(api, services).list({ labelSelector: SERVICE_LABEL });
   for (const { metadata } of items)

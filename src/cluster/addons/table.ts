@@ -1,6 +1,7 @@
 // The add-ons, by the names that `--disable` takes.
 
 import { existsSync } from "node:fs";
+import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
@@ -13,9 +14,9 @@ const loadClasses = () => import("./classes.ts");
 const loadStandardObjects = () => import("./standard-objects.ts");
 const loadMetricsServices = () => import("./metrics-services.ts");
 const loadImages = () => import("./images.ts");
-const uninstallRegistry: NonNullable<Addon["uninstall"]> = async (api) =>
+const uninstallRegistry = async (api: ApiTransport): Promise<unknown> =>
   (await import("./registry-hosting.ts")).removeRegistryHosting(api);
-const removeSystemPods: NonNullable<Addon["uninstall"]> = async (api) =>
+const removeSystemPods = async (api: ApiTransport): Promise<unknown> =>
   (await import("./system-pods/publisher.ts")).removeSystemPods(api);
 
 const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
@@ -86,7 +87,7 @@ const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     onNodesReady: async (context) =>
       roleOf(context.cluster) === "control-plane" &&
       (await import("./gateway.ts")).startJoinedGateway(context),
-    uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
+    uninstall: async (_, context) => (await import("./gateway.ts")).removeGateway(context),
   },
   "image-sync": {
     onStarted: async (context) => context.nodeIp && (await loadImages()).startImageSync(context),

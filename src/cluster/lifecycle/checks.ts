@@ -184,7 +184,7 @@ export async function checkSpec(
   return [...warnings, ...(await proxyWarnings(spec))];
 }
 
-/** Call it where the nodes' links are. Policies name these addresses to admit the Ingress controller. */
+/** Call it where the nodes' links are. Policies name these addresses to admit node ports. */
 export function hostNetworkWarnings(stored: ClusterFile, spec: ResolvedSpec): string[] {
   if (!stored.hostCidr || spec.isolateNodes || !(spec.nodes > 1 || spec.network)) return [];
   const next = hostCidrOf(stored);

@@ -140,3 +140,6 @@ export function nodeHomes(dir: Directory, cluster: Pick<ClusterFile, "id" | "run
     .sort((a, b) => a - b)
     .map((index) => nodeHome(dir, cluster, index));
 }
+
+/** The manifests of the add-ons' static pods, which a machine's first node runs. */
+export const addonPodsDir = (runDir: string): string => join(runDir, "static-pods");

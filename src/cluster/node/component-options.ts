@@ -13,7 +13,7 @@ import { usedCidrsWithin } from "../machine/claims.ts";
 import { hasUnfinishedChange } from "../model/change.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { cidrsOf, hostCidrV6 } from "../model/dual-stack.ts";
-import { proxyTable } from "../model/node-layout.ts";
+import { addonPodsDir, proxyTable } from "../model/node-layout.ts";
 import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import type { NodeDescription } from "./context.ts";
@@ -54,6 +54,7 @@ export function kubeletOptionsOf(
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
     ...directories,
+    addonPodPath: host.index === 0 ? addonPodsDir(host.runDir) : undefined,
     podWarnings: couldBeIsolated ? (pod) => sharedHostWarnings(pod, sharedHost) : undefined,
     holdBack: (pod) =>
       whyHeldBack(pod, {

@@ -1,5 +1,6 @@
 // One node of a cluster: runtime, kubelet, proxy, pod network and policies, on any kind of host.
 
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
@@ -17,7 +18,7 @@ import { layerSharing } from "../images/layer-sharing.ts";
 import { importRestoredImages } from "../images/restored.ts";
 import { distributionOf } from "../model/distribution.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
-import { cniConfDirOf } from "../model/node-layout.ts";
+import { addonPodsDir, cniConfDirOf } from "../model/node-layout.ts";
 import { Access, grantAccess } from "../model/owner.ts";
 import type { Progress } from "../processes/progress.ts";
 import { requestRestart } from "../processes/restart.ts";
@@ -64,6 +65,8 @@ export async function startNode(
   const addons = await nodes.addons(node);
   setDefaultUmask();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
+  // The kubelet would poll for a missing directory.
+  if (host.index === 0) mkdirSync(addonPodsDir(host.runDir), { recursive: true, mode: 0o700 });
   const group = new ComponentGroup(progress);
   const background = new ComponentGroup();
   const stop = (): Promise<void> => background.stop().then(() => group.stop());

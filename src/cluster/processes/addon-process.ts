@@ -1,7 +1,10 @@
 // An add-on in a process of its own, so that it neither blocks nor depends on the API server's
-// thread.
+// thread, and outlasts the main process.
+import { existsSync } from "node:fs";
 import type { Component } from "../../platform/component.ts";
+import { changingProcessFile } from "../model/change.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { isInstallerRunning } from "../model/service-start.ts";
 import { addonRunDir, addonSettingsFile } from "./addon-files.ts";
 import { MAIN_LOG } from "./launch.ts";
 import { ProcessGroup } from "./process-group.ts";
@@ -23,9 +26,11 @@ export interface AddonProcessOptions {
 export class AddonProcess implements Component {
   readonly name: string;
   readonly #group: ProcessGroup;
+  readonly #runDir: string;
 
   constructor({ name, dir, runDir, settings, verbosity, commandPrefix }: AddonProcessOptions) {
     this.name = name;
+    this.#runDir = runDir;
     this.#group = new ProcessGroup({
       dir,
       command: `addon ${name}`,
@@ -58,12 +63,17 @@ export class AddonProcess implements Component {
     return this.#group.components();
   }
 
-  /** Leaves the process running, for the next main process. */
-  release(): void {
-    this.#group.release();
+  /**
+   * Leaves the process running if another main process is taking over. Pods keep running through a
+   * change of the settings, and so do the add-ons that serve them.
+   */
+  async stop(): Promise<void> {
+    if (existsSync(changingProcessFile({ runDir: this.#runDir })) || isInstallerRunning())
+      this.#group.release();
+    else await this.terminate();
   }
 
-  stop(): Promise<void> {
+  terminate(): Promise<void> {
     return this.#group.stop();
   }
 }

@@ -7,6 +7,7 @@ import type { ControlPlane } from "../control-plane/start.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
+import { runtimeEndpointOf } from "./nodes.ts";
 import { createSetupRunner } from "./setup-step.ts";
 import type { PreparedMachine, StartupContext } from "./start.ts";
 
@@ -34,6 +35,7 @@ export function addonContext(
     nodeIp,
     enterNode: () => nodeHosts.enterCommand(0, { cgroup: "addons" }),
     ...ports,
+    runtimeEndpoint: runtimeEndpointOf(start),
     runtimeSocket: socket,
     addComponent,
     addHiddenComponent,
@@ -53,7 +55,7 @@ export async function startAddons(
     const { [phase]: start, uninstall } = addon;
     if (isAddonEnabled(context.cluster, name)) return start?.(context);
     return phase === "onNodesReady" && uninstall
-      ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api))
+      ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api, context))
       : undefined;
   });
   await Promise.all(starts);

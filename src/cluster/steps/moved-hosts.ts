@@ -1,5 +1,5 @@
 // Follows the nodes of `--nodes` to another network, after something else on the machine has taken
-// theirs. Policies name these addresses to admit the Ingress controller and node ports.
+// theirs. Policies name these addresses to admit node ports.
 import { deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";

@@ -5,6 +5,7 @@ import { isIP } from "node:net";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { fnv32a } from "../../api/rules/hash.ts";
 import { Maglev, tableSize } from "../../network/maglev/maglev.ts";
+import type { OpenTcp } from "../../platform/runtime/verified-socket.ts";
 import { Origin, type OriginOptions } from "../../rpc/proxy/origin.ts";
 import type { Backend } from "../model/table.ts";
 import { type Resolver, resolveNonLocalAddress, systemResolver } from "./external.ts";
@@ -57,13 +58,15 @@ export function endpointIdOf(origin: Origin): string {
 /** The endpoints behind one Service port, with their connections. */
 export class Pool {
   readonly #backend: Backend;
+  readonly #openTcp: OpenTcp | undefined;
   /** Sorted by address. */
   #origins: readonly Origin[] = [];
   #slots: Int32Array | undefined;
   #next = 0;
 
-  constructor(backend: Backend) {
+  constructor(backend: Backend, openTcp?: OpenTcp) {
     this.#backend = backend;
+    this.#openTcp = openTcp;
   }
 
   get isEmpty(): boolean {
@@ -89,7 +92,7 @@ export class Pool {
       protocol === "https" || protocol === "h2"
         ? { insecureSkipVerify: true, serverName }
         : undefined;
-    return { tls, connectTimeout, maxIdle: MAX_IDLE };
+    return { tls, connectTimeout, maxIdle: MAX_IDLE, openTcp: this.#openTcp };
   }
 
   /** In-flight requests to a removed endpoint are allowed to finish. */
@@ -150,13 +153,16 @@ export class Balancer {
   readonly #slicesOf: (service: string) => readonly discovery.EndpointSlice[];
   readonly #services = new Map<string, Map<string, Pool>>();
   readonly #resolve: Resolver;
+  readonly #openTcp: OpenTcp | undefined;
   readonly #external = new Map<string, Pool>();
   #byBackend = new WeakMap<Backend, Pool>();
 
   constructor(
     slicesOf: (service: string) => readonly discovery.EndpointSlice[],
     resolve: Resolver = systemResolver,
+    openTcp?: OpenTcp,
   ) {
+    this.#openTcp = openTcp;
     this.#slicesOf = slicesOf;
     this.#resolve = resolve;
   }
@@ -171,7 +177,7 @@ export class Balancer {
     if (pool) return pool;
     // The pools are capped, because no event reports that a host name is no longer used.
     if (this.#external.size >= MAX_EXTERNAL_POOLS) this.#closeExternal();
-    pool = new Pool(backend);
+    pool = new Pool(backend, this.#openTcp);
     pool.useExternal(server, this.#resolve);
     this.#external.set(key, pool);
     return pool;
@@ -188,7 +194,7 @@ export class Balancer {
     this.#services.set(backend.service, pools);
     let pool = pools.get(keyOf(backend));
     if (!pool) {
-      pool = new Pool(backend);
+      pool = new Pool(backend, this.#openTcp);
       pool.update(this.#slicesOf(backend.service));
       pools.set(keyOf(backend), pool);
     }

@@ -8,6 +8,7 @@ import type { StreamListener } from "../../rpc/model/stream.ts";
 import { type Destination, type ForwardPolicy, forward } from "../../rpc/proxy/forward.ts";
 import type { Origin } from "../../rpc/proxy/origin.ts";
 import { type ProxyRequest, readRequest } from "../../rpc/proxy/request.ts";
+import { NoBackendNetwork } from "../model/backend-network.ts";
 import { BadRequest } from "../model/errors.ts";
 import { standardPorts } from "../model/host-ports.ts";
 import type {
@@ -293,6 +294,8 @@ export class RequestHandler implements Destination, CompletedRequest {
   fail(status: number, error: Error): void {
     if (status >= 500)
       this.#port.monitor?.failed(this.source!, this.#backend!, this.#origin, error);
+    if (error.cause instanceof NoBackendNetwork)
+      return this.#respondWithError(503, error.cause.message, error);
     // The error contains cluster-internal addresses, so it is logged but not sent to the client.
     this.#respondWithError(
       status,

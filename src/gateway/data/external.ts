@@ -30,6 +30,14 @@ export const systemResolver: Resolver = async (host) => {
   return found;
 };
 
+/** Puts the addresses of one IP family first, because a pod may have no route to the others. */
+export const preferringFamilyOf =
+  (ip: string, resolve: Resolver): Resolver =>
+  async (host) => {
+    const rank = (address: string): number => Number(isIP(address) !== isIP(ip));
+    return (await resolve(host)).toSorted((a, b) => rank(a) - rank(b));
+  };
+
 /**
  * The address to connect to. The connection uses the result, not the name, so DNS cannot answer
  * differently after the check.

@@ -22,7 +22,8 @@ export interface DataPath {
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
   readonly monitor?: PortContext["monitor"];
-  readonly trustedProxies: readonly Network[];
+  /** Replaced when the setting changes. */
+  trustedProxies: readonly Network[];
   readonly maxHeaderBytes: number;
   /** Milliseconds; 0 is no limit. */
   readonly clientTimeout: number;
@@ -82,14 +83,14 @@ export class Port implements PortContext {
   readonly telemetry: Telemetry;
   readonly monitor: PortContext["monitor"];
   readonly bodyTimeout: number;
-  readonly trustedProxies: readonly Network[];
+  trustedProxies: readonly Network[];
   readonly fallbackPorts: PortContext["fallbackPorts"];
   readonly onUnknownClient: PortContext["onUnknownClient"];
   /** Set by `listen`. */
   number = 0;
   readonly #dataPath: DataPath;
   readonly #publicPort: number | undefined;
-  readonly #clients = new WeakMap<Peer, Client>();
+  #clients = new WeakMap<Peer, Client>();
   #listeners: Http2Listener[] = [];
   /** The certificate for clients without SNI. */
   #certificate: KeyPair | undefined;
@@ -129,6 +130,8 @@ export class Port implements PortContext {
 
   async update(router: Router): Promise<void> {
     this.router = router;
+    if (this.trustedProxies !== this.#dataPath.trustedProxies) this.#clients = new WeakMap();
+    this.trustedProxies = this.#dataPath.trustedProxies;
     const certificate = this.tls ? this.#certificateWithoutSni() : undefined;
     if (!certificate || certificate === this.#certificate) return;
     this.#certificate = certificate;

@@ -50,10 +50,10 @@ export class Telemetry {
     "Requests and upgraded connections that are being served.",
   );
   readonly #labels = new WeakMap<RuleSource, Labels>();
-  readonly #accessLog: boolean;
+  accessLog: boolean;
 
   constructor(accessLog: boolean) {
-    this.#accessLog = accessLog;
+    this.accessLog = accessLog;
   }
 
   text(): string {
@@ -73,7 +73,7 @@ export class Telemetry {
     this.#requests.inc(1, byStatus.get(status));
     this.#bytes.inc(bytes, route);
     this.#duration.observe(elapsed / 1000, route);
-    if (!this.#accessLog) return;
+    if (!this.accessLog) return;
     log.info("Request", {
       ...outcome.accessLogFields(),
       status,

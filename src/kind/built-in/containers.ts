@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import { splitPair } from "../../api/options/option.ts";
+import { GATEWAY_POD_NAMESPACE, gatewayPodName } from "../../api/rules/gateway-pod.ts";
 import { type Cri, dial } from "../../kubelet/cri/client.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";
@@ -104,7 +105,9 @@ export class BuiltInContainers implements Component {
   }
 
   /** Takes each state of a pod that the kubelet reads from the runtime. */
-  observe({ uid, namespace, containers }: RuntimePod): void {
+  observe({ uid, namespace, name, containers }: RuntimePod): void {
+    // Its container has the same image, but stands for no component of this process.
+    if (namespace === GATEWAY_POD_NAMESPACE && name.startsWith(gatewayPodName(""))) return;
     const running = containers.filter(
       ({ state, image }) => state === "running" && image === SYSTEM_IMAGE,
     );

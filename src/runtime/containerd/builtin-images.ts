@@ -69,7 +69,7 @@ let lastCall: Promise<unknown> = Promise.resolve();
 
 /** Takes the place of a pull from kubun.dev, which is no registry. Returns the image's ID. */
 export async function provideBuiltinImage(socket: string, name: string): Promise<string> {
-  // Only kind clusters need the system image, so it is stored on request.
+  // Only kind clusters and the gateway need the system image, so it is stored on request.
   if (!builtinImages.includes(name) && name !== SYSTEM_IMAGE)
     throw new Error(`${name} not found: the built-in images are ${builtinImages.join(" and ")}`);
   const call = lastCall.then(() => provide(socket, name));

@@ -4,6 +4,7 @@
 // @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
+import { issueCertificate } from "../../../src/platform/crypto/certificate.ts";
 import { openPage } from "../../../src/testing/browser.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
@@ -83,7 +84,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-test("until an Ingress of its class exists, the gateway has no process and no port", async () => {
+test("until an Ingress of its class exists, the gateway has no process, pod or port", async () => {
   await cluster.kubectl([
     "create",
     "ingress",
@@ -100,6 +101,7 @@ test("until an Ingress of its class exists, the gateway has no process and no po
   const row = await gatewayRow();
   port = portIn(row);
   expect(row.pid).toBe(cluster.state.pid);
+  expect(await cluster.kubectl(["get", "pods", "-n", "kube-system"])).toBe("");
   expect(await ok(["ss", "-Hltn", `sport = :${port}`])).toBe("");
   await until("an Event explains it", async () =>
     (await eventsOf("theirs")).includes("kubun up --name NAME --ingress-class traefik"),
@@ -161,6 +163,21 @@ test("an ExternalName leads to a Service or to another server, but never to the 
     "502 Bad Gateway\n",
   ]);
   expect(asked).toEqual([nodeIp()]);
+});
+
+test("a backend with TLS sees the address of the gateway's pod", async () => {
+  const validity = { notBefore: new Date(0), notAfter: new Date(Date.now() + 86_400_000) };
+  await using backend = Bun.serve({
+    hostname: nodeIp(),
+    port: 0,
+    tls: issueCertificate({ commonName: "backend", hosts: [nodeIp()], ...validity }),
+    fetch: (request, server) => new Response(server.requestIP(request)!.address),
+  });
+  const server = { host: nodeIp(), port: backend.port! };
+  await expose("secure", "secure.localhost/*=", server, ["backend-protocol=HTTPS"]);
+  const get = "get pods -n kube-system -l k8s-app=kubun-gateway -o jsonpath={..podIP}";
+  const { stdout } = await curl("-H", "Host: secure.localhost", `http://127.0.0.1:${port}/`);
+  expect(stdout).toBe(await until("the pod's IP", () => cluster.kubectl(get.split(" "))));
 });
 
 test.skipIf(lacks(exhaustive, "oauth2-proxy", "chromium"))(

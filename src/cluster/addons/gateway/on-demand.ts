@@ -1,33 +1,42 @@
-// Supervises the gateway from the main process. The gateway's process starts when the first Ingress
-// or Gateway is created.
+// Supervises the gateway from the main process. The gateway's process and pod exist while the
+// cluster has an Ingress or Gateway.
 
+import { mkdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { deepEqual } from "../../../api/equal.ts";
 import { pods, resource } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { ClassController } from "../../../gateway/classes.ts";
 import { candidatePorts, urlOf, usableAddresses } from "../../../gateway/model/host-ports.ts";
+import type { GatewaySettings } from "../../../gateway/settings.ts";
 import type { Component, ComponentStatus } from "../../../platform/component.ts";
-import { readJson } from "../../../platform/files.ts";
+import { readJson, writeAtomic } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import type { HostPorts } from "../../machine/namespaces/host-ports.ts";
 import { isWildcard } from "../../model/bind-address.ts";
 import type { ClusterSpec } from "../../model/spec.ts";
-import { addonSettingsFile } from "../../processes/addon-files.ts";
+import { addonRunDir, addonSettingsFile } from "../../processes/addon-files.ts";
 import { AddonProcess, type AddonProcessOptions } from "../../processes/addon-process.ts";
-import { processesOf } from "../../processes/process-group.ts";
+import { processesOf, terminateGroup } from "../../processes/process-group.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
 import { saveIngressPorts, sortByPortPreference } from "./kept-ports.ts";
 import { ensureLocalhostCa } from "./localhost-ca.ts";
+import { createGatewayPod, removeGatewayPod } from "./pod.ts";
 import { PortReservation } from "./port-claim.ts";
-import type { GatewayProgramSettings } from "./program.ts";
+import type { GatewayProgramSettings, LiveProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
+
+/** Milliseconds that an unused gateway stays, for its last requests and for a replaced Ingress. */
+const LINGER_TIME = 30_000;
 
 export interface OnDemandGatewayOptions extends Omit<AddonProcessOptions, "name" | "settings"> {
   cluster: ClusterSpec & { id: string };
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;
-  settings: Omit<GatewayProgramSettings, "api">;
-  /** Called once, when the process is needed. */
+  settings: GatewaySettings &
+    Omit<GatewayProgramSettings, "api" | "requestedPorts" | "liveSettingsFile">;
+  /** Called once, when the process is first needed. */
   credentials(): GatewayProgramSettings["api"];
 }
 
@@ -37,7 +46,11 @@ export class OnDemandGateway implements Component {
   readonly #classes: ClassController;
   readonly #reservations = { http: new PortReservation(), https: new PortReservation() };
   #process: AddonProcess | undefined;
-  #activated: Promise<void> | undefined;
+  #api: GatewayProgramSettings["api"] | undefined;
+  #isActive = false;
+  /** Starts and stops of the process take turns. */
+  #lastTransition: Promise<void> = Promise.resolve();
+  #lingerTimer: Timer | undefined;
   #stopped = false;
 
   constructor(options: OnDemandGatewayOptions) {
@@ -45,7 +58,7 @@ export class OnDemandGateway implements Component {
     this.#classes = new ClassController(
       options.transport,
       options.settings.ingressClass,
-      () => void this.#activate(),
+      () => void this.#followDemand(),
     );
   }
 
@@ -61,8 +74,11 @@ export class OnDemandGateway implements Component {
   }
 
   async start(): Promise<void> {
+    await this.#endMovedProcess();
     await Promise.all([this.#classes.start(), this.#choosePorts()]);
-    if (this.#classes.isNeeded || this.#isRunning) await this.#activate();
+    if (this.#isRunning) await this.#activate();
+    await this.#followDemand();
+    if (!this.#isActive) removeGatewayPod(this.#options.runDir);
   }
 
   notReady(): string | undefined {
@@ -80,6 +96,7 @@ export class OnDemandGateway implements Component {
 
   async stop(): Promise<void> {
     this.#stopped = true;
+    clearTimeout(this.#lingerTimer);
     await Promise.all([this.#classes.stop(), this.#process?.stop()]);
     for (const reservation of Object.values(this.#reservations)) reservation.release();
   }
@@ -89,19 +106,61 @@ export class OnDemandGateway implements Component {
     return processesOf(this.#options.dir, `addon ${this.name}`).length > 0;
   }
 
+  get #previousSettings(): GatewayProgramSettings | undefined {
+    return readJson(addonSettingsFile(this.#options.runDir, this.name));
+  }
+
+  get #requestedPorts(): number[] {
+    const { ingressHttpPort, ingressHttpsPort } = this.#options.settings;
+    return [ingressHttpPort, ingressHttpsPort];
+  }
+
+  /** Ends a running gateway if the user now wants other addresses or ports, to choose them anew. */
+  async #endMovedProcess(): Promise<void> {
+    const { dir, settings } = this.#options;
+    const previous = this.#previousSettings;
+    const before = [previous?.ingressAddress, previous?.requestedPorts];
+    if (previous && !deepEqual(before, [settings.ingressAddress, this.#requestedPorts]))
+      await terminateGroup(dir, `addon ${this.name}`);
+  }
+
+  async #followDemand(): Promise<void> {
+    if (this.#stopped) return;
+    if (this.#classes.isNeeded) {
+      clearTimeout(this.#lingerTimer);
+      this.#lingerTimer = undefined;
+      await this.#activate();
+    } else if (this.#isActive)
+      this.#lingerTimer ??= setTimeout(() => this.#deactivate(), LINGER_TIME);
+  }
+
+  #deactivate(): void {
+    this.#isActive = false;
+    this.#lastTransition = this.#lastTransition
+      .then(async () => {
+        await this.#process?.terminate();
+        this.#process = undefined;
+        removeGatewayPod(this.#options.runDir);
+      })
+      .catch((error) => log.error("Failed to stop the gateway", error));
+  }
+
   #activate(): Promise<void> {
+    if (this.#isActive) return this.#lastTransition;
+    this.#isActive = true;
     // A process that fails is started again, and `status` shows why.
-    this.#activated ??= this.#choosePorts()
+    this.#lastTransition = this.#lastTransition
+      .then(() => this.#choosePorts())
       .catch((error) => log.error("Failed to check the ports for Ingresses", error))
       .then(() => (this.#stopped ? undefined : this.#startProcess()))
       .catch((error) => log.error("Failed to start the gateway", error));
-    return this.#activated;
+    return this.#lastTransition;
   }
 
   async #choosePorts(): Promise<void> {
-    const { transport, settings, dir, runDir, hostPorts } = this.#options;
+    const { transport, settings, dir, hostPorts } = this.#options;
     const { http, https } = this.#reservations;
-    const previousSettings = readJson<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
+    const previousSettings = this.#previousSettings;
     // The ports of a running gateway would appear to be in use, so keep them without probing.
     if (previousSettings && this.#isRunning)
       return void [
@@ -139,11 +198,33 @@ export class OnDemandGateway implements Component {
   }
 
   #startProcess(): Promise<void> {
-    const { settings: configured, credentials, dir, cluster } = this.#options;
+    const { credentials, dir, cluster, runDir, verbosity } = this.#options;
     const { http, https } = this.#reservations;
+    const {
+      gatewayApi: _,
+      ingressClass,
+      ingressAccessLog,
+      ingressIgnoreRestrictions,
+      ingressTrustedProxies,
+      ...configured
+    } = this.#options.settings;
+    const live: LiveProgramSettings = {
+      ingressClass,
+      ingressAccessLog,
+      ingressIgnoreRestrictions,
+      ingressTrustedProxies,
+      verbosity,
+    };
+    const liveSettingsFile = join(addonRunDir(runDir, this.name), "live-settings.json");
+    mkdirSync(dirname(liveSettingsFile), { recursive: true, mode: 0o700 });
+    writeAtomic(liveSettingsFile, JSON.stringify(live), 0o600);
+    createGatewayPod(runDir);
+    this.#api ??= credentials();
     const settings: GatewayProgramSettings = {
       ...configured,
-      api: credentials(),
+      api: this.#api,
+      requestedPorts: this.#requestedPorts,
+      liveSettingsFile,
       localhostCa: ensureLocalhostCa(dir.file("pki", "localhost"), cluster.id),
       ingressHttpPort: http.port || configured.ingressHttpPort,
       ingressHttpsPort: https.port || configured.ingressHttpsPort,

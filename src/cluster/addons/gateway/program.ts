@@ -1,38 +1,76 @@
 // The entry point of the gateway's process.
+import { basename, dirname } from "node:path";
 import { Gateway } from "../../../gateway/gateway.ts";
-import { type GatewaySettings, METRICS_PORT } from "../../../gateway/settings.ts";
+import {
+  type GatewaySettings,
+  type LiveSettings,
+  METRICS_PORT,
+} from "../../../gateway/settings.ts";
 import type { Component } from "../../../platform/component.ts";
 import type { KeyPair } from "../../../platform/crypto/certificate.ts";
-import { logger } from "../../../platform/log.ts";
+import { readJson } from "../../../platform/files.ts";
+import { logger, setVerbosity } from "../../../platform/log.ts";
 import { METRICS_CONTENT_TYPE } from "../../../platform/metrics.ts";
 import { type HttpServer, serveHttp } from "../../../platform/runtime/serve-http.ts";
+import { type DirectoryWatcher, watchDirectory } from "../../../platform/watch-directory.ts";
 import { type ApiAccess, transportOf } from "../../processes/api-access.ts";
+import { PodDialer } from "./pod-dialer.ts";
+import { GatewayPolicies } from "./policies.ts";
 
 const log = logger("gateway");
 
-export interface GatewayProgramSettings extends GatewaySettings {
+export type LiveProgramSettings = LiveSettings & { verbosity: number };
+
+/** A change of these restarts the process. */
+export interface GatewayProgramSettings
+  extends Omit<GatewaySettings, keyof LiveSettings | "gatewayApi"> {
   api: ApiAccess;
   advertiseAddress: string;
   nodeName: string;
+  /** The path of the node's CRI socket. */
+  runtimeSocket: string;
   clientRecordDir?: string;
   localhostCa?: KeyPair;
+  /** The HTTP and HTTPS ports that the user asked for, which may have been in use. */
+  requestedPorts: readonly number[];
+  /** Has the LiveProgramSettings. */
+  liveSettingsFile: string;
 }
 
-/** Serves /metrics on the node's address, where pods can scrape it. */
-class GatewayWithMetrics extends Gateway {
+/** The gateway as an add-on: it connects from its pod, and serves /metrics where pods can scrape it. */
+class GatewayProgram extends Gateway {
   readonly #host: string;
+  readonly #liveSettingsFile: string;
+  readonly #dialer: PodDialer;
   #server: HttpServer | undefined;
+  #watcher: DirectoryWatcher | undefined;
 
-  constructor({ api, ...options }: GatewayProgramSettings) {
+  constructor({ api, runtimeSocket, liveSettingsFile, ...options }: GatewayProgramSettings) {
+    const transport = transportOf(api, { stripManagedFields: false });
+    const dialer = new PodDialer(options.nodeName, runtimeSocket);
+    const policies = new GatewayPolicies(transport, options.nodeName);
     super({
       ...options,
       isAddon: true,
-      transport: transportOf(api, { stripManagedFields: false }),
+      transport,
+      backendNetwork: {
+        openTcp: dialer.openTcp,
+        settled: () => dialer.settled(),
+        explainTimeout: (ip, port) => policies.findDenial(ip, port),
+      },
     });
     this.#host = options.advertiseAddress;
+    this.#liveSettingsFile = liveSettingsFile;
+    this.#dialer = dialer;
   }
 
   override async start(): Promise<void> {
+    const file = this.#liveSettingsFile;
+    this.#watcher = watchDirectory(dirname(file), (name) => {
+      if (name === null || name === basename(file)) this.#readLiveSettings();
+    });
+    this.#readLiveSettings();
+    this.#dialer.start();
     await super.start();
     try {
       this.#server = serveHttp({ host: this.#host, port: METRICS_PORT }, ({ url }) =>
@@ -45,9 +83,22 @@ class GatewayWithMetrics extends Gateway {
     }
   }
 
+  override notReady(): string | undefined {
+    return super.notReady() ?? this.#dialer.notReady();
+  }
+
   override async stop(): Promise<void> {
+    this.#watcher?.close();
+    this.#dialer.stop();
     await Promise.all([super.stop(), this.#server?.stop()]);
+  }
+
+  #readLiveSettings(): void {
+    const settings = readJson<LiveProgramSettings>(this.#liveSettingsFile);
+    if (!settings) return;
+    setVerbosity(settings.verbosity);
+    this.reconfigure(settings);
   }
 }
 
-export default (settings: GatewayProgramSettings): Component => new GatewayWithMetrics(settings);
+export default (settings: GatewayProgramSettings): Component => new GatewayProgram(settings);

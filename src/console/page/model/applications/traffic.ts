@@ -4,6 +4,7 @@ import type { KubeObject } from "../../../../api/object.ts";
 import {
   BACKEND_REACHABLE,
   BACKEND_UNREACHABLE,
+  isConnectTimeout,
   parseBackendReport,
 } from "../../../../api/rules/backend-events.ts";
 import { isManagedByGateway } from "../../../../api/rules/ingress-classes.ts";
@@ -65,10 +66,7 @@ export function policyProblems(context: Context, service: core.Service): Traffic
     }
     // A policy often closes one port on purpose, such as that for metrics.
     if (!closedToPods || (routes.length === 0 && closed.size < ports.length)) return [];
-    const who = usesProxy
-      ? "Only the pod's own node, which has the Ingress proxy,"
-      : "No running pod";
-    const message = `${who} may reach port ${port}: ${closedToPods}`;
+    const message = `No running pod may reach port ${port}: ${closedToPods}`;
     return [{ ...common, tone: "busy", message, cause: `${port} ${closedToPods}` }];
   });
   return problems.sort((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
@@ -112,7 +110,7 @@ export function proxyProblem(context: Context, service: core.Service): TrafficPr
     // A new pod can get the address of the one that failed.
     if (Date.parse(endpoint.pod?.metadata.creationTimestamp ?? "") > at) continue;
     // A policy drops packets. Its own mark goes when it is repaired, and this one would stay.
-    if (endpoint.pod && cause.includes("connection within")) continue;
+    if (endpoint.pod && isConnectTimeout(cause)) continue;
     const message = `The Ingress proxy's last request to ${address} failed: ${cause}`;
     return { ...endpoint, tone: "bad", label: "Unreachable", message };
   }
