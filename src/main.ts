@@ -31,6 +31,12 @@ if (isDeno) restartWithEngineOptions(denoOptions);
 // A cluster's processes run in another working directory.
 if (process.env.KUBUN_HOME) process.env.KUBUN_HOME = resolve(process.env.KUBUN_HOME);
 
+if (process.env.KUBUN_PROFILE) {
+  process.env.KUBUN_PROFILE = resolve(process.env.KUBUN_PROFILE);
+  const { profileTurns } = await import("./platform/runtime/turn-profile.ts");
+  profileTurns(process.env.KUBUN_PROFILE);
+}
+
 deferJit();
 const [{ main }, { processInvocation }] = await Promise.all([
   import("./cmd/main.ts"),

@@ -15,6 +15,7 @@ import { connect, type Report, secondsOf, TIMEOUT } from "../tasks/task.ts";
 import { openNodeWatches, watcherToken } from "./node-watches.ts";
 import { PROBED_CONFIG_MAP, probeDuring, timePodStarts } from "./probes.ts";
 import type { ControlPlane, Side, Size } from "./sides.ts";
+import { describeTurns, type Phase } from "./turns.ts";
 import {
   createNamespaces,
   fill,
@@ -33,14 +34,19 @@ interface Run {
   api: ApiTransport;
   report: Report;
   nodes: Informer<core.Node>;
+  phases: Phase[];
+  /** The processes of all phases. */
+  pids: Set<number>;
 }
 
 /** Reports what some work costs, and how the API answers meanwhile. Both results are in seconds. */
 async function phase(
-  { plane, api, report }: Run,
+  { plane, api, report, phases, pids }: Run,
   name: string,
   work: () => Promise<unknown>,
 ): Promise<{ cpu: number; took: number }> {
+  phases.push({ name, start: Date.now() });
+  for (const pid of plane.pids()) pids.add(pid);
   const cpuBefore = cpuSecondsOf(plane.pids());
   const start = performance.now();
   const { ping, read, write, list, failures } = await probeDuring(api, work);
@@ -53,7 +59,7 @@ async function phase(
   report(quantile(list, 0.99), `${name}: list of 500 pods, p99`, "ms", "30000");
   report(quantile(ping, 1), `${name}: longest stall`, "ms", "250");
   report(failures, `${name}: failed requests`, "", "0");
-  report(peakMemoryOf(plane.pids()), `${name}: peak memory so far`, "MiB", "4608");
+  report(peakMemoryOf(plane.pids()), `${name}: peak memory so far`, "MiB", "3584");
   return { cpu, took };
 }
 
@@ -78,7 +84,7 @@ async function setNodesAlive(run: Run, names: readonly string[], isAlive: boolea
 async function measureWorkload(run: Run, apps: number, size: Size): Promise<void> {
   const { api, report } = run;
   const filled = await phase(run, "fill", () => fill(api, apps));
-  report((1000 * filled.cpu) / (apps * REPLICAS), "fill: CPU time for a pod", "ms");
+  report((1000 * filled.cpu) / (apps * REPLICAS), "fill: CPU time for a pod", "ms", "2.5");
   const starts = await timePodStarts(api, async () => {
     let replaced = 0;
     const { cpu, took } = await phase(run, "rollouts", async () => {
@@ -101,11 +107,17 @@ export async function runScenario(side: Side, size: Size, quick: boolean): Promi
     console.error(`${side.title}: ${metric}: ${value.toFixed(2)} ${unit}`);
   };
   await using parts = new AsyncDisposableStack();
+  const phases: Phase[] = [{ name: "start", start: Date.now() }];
+  const pids = new Set<number>();
   const plane = await side.start(parts, size);
+  // A run that fails needs this most.
+  parts.defer(async () => {
+    if (plane.profile) console.error(await describeTurns(plane.profile, pids, phases));
+  });
   const api = await connect(parts, plane.kubeconfig);
   const informers = new InformerFactory(api);
   parts.defer(() => informers.stop());
-  const run: Run = { plane, api, report, nodes: informers.for(nodes) };
+  const run: Run = { plane, api, report, nodes: informers.for(nodes), phases, pids };
   const names = range(size.nodes).map((i) => `simulated-${i}`);
   const lost = names.slice(0, quick || plane.cannotLoseNodes ? 0 : size.nodes / 10);
   let becameNotReady = 0;
@@ -138,6 +150,7 @@ export async function runScenario(side: Side, size: Size, quick: boolean): Promi
   if (plane.backUp) await phase(run, "backup", plane.backUp);
   report(endedWatches, "watches that the server ended", "", "0");
   if (plane.crash) {
+    phases.push({ name: "restart", start: Date.now() });
     report(await secondsOf(plane.crash), "restart", "s");
     await phase(run, "after the restart", async () => {
       const start = performance.now();

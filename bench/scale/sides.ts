@@ -25,6 +25,8 @@ export interface ControlPlane {
   pids(): readonly number[];
   /** KWOK goes on renewing the Lease of a node that has lost its annotation. */
   cannotLoseNodes?: boolean;
+  /** The file of KUBUN_PROFILE. */
+  profile?: string;
   backUp?(): Promise<unknown>;
   /** Sends SIGKILL, and resolves when the whole cluster is ready again. */
   crash?(): Promise<unknown>;
@@ -81,18 +83,21 @@ export const kubunSide = (title: string, program: string, etcd?: Peer): Side => 
   title,
   async start(parts, size) {
     const members = etcd && (await startMembers(parts, etcd));
-    const data = await new Kubun(program).up(parts, [
+    const profile = join(scratchDirectory(parts), "profile.jsonl");
+    const flags = [
       "--control-plane-only",
       `--simulated-nodes=${size.nodes}`,
       LIKE_KWOK,
       `--apiserver-arg=${compactionArgument(size)}`,
       ...(members ? [`--etcd-servers=${members.urls.join()}`] : quotaFlags(size)),
-    ]);
+    ];
+    const data = await new Kubun(program).up(parts, flags, { KUBUN_PROFILE: profile });
     const run = (...args: string[]): Promise<string> =>
       ok([program, ...args, `--data-dir=${data}`]);
     return {
       kubeconfig: join(data, "admin.kubeconfig"),
       pids: () => [pidOf(data), ...(members?.pids ?? [])],
+      profile,
       backUp: () => run("backup", join(scratchDirectory(parts), "backup")),
       crash() {
         process.kill(pidOf(data), "SIGKILL");

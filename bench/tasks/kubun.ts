@@ -32,12 +32,18 @@ export class Kubun implements Side {
   }
 
   /** Returns the data directory. */
-  async up(parts: AsyncDisposableStack, flags: readonly string[]): Promise<string> {
+  async up(
+    parts: AsyncDisposableStack,
+    flags: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+  ): Promise<string> {
     const data = join(scratchDirectory(parts), "data");
     parts.defer(
       async () => void (await mustRun([this.#program, "down", "--purge", `--data-dir=${data}`])),
     );
-    await mustRun([this.#program, "up", "--detach", "--port=0", `--data-dir=${data}`, ...flags]);
+    await mustRun([this.#program, "up", "--detach", "--port=0", `--data-dir=${data}`, ...flags], {
+      env: { ...process.env, ...env },
+    });
     return data;
   }
 }
