@@ -1,8 +1,19 @@
 import { readFileSync } from "node:fs";
 import { runtime } from "./runtime.ts";
 
-/** Runs a full, synchronous garbage collection. */
-export const collectGarbage = (): void => runtime.collectGarbage();
+const MIB = 2 ** 20;
+/** A synchronous collection stops the thread for about a millisecond for each MiB of objects. */
+const MAX_COLLECTED_HEAP = 128 * MIB;
+
+const isHeapSmall = (): boolean => process.memoryUsage().heapUsed <= MAX_COLLECTED_HEAP;
+
+/**
+ * Runs a full, synchronous garbage collection if the heap is small. A large one is left to the
+ * engine, which collects it concurrently.
+ */
+export function collectSmallHeap(): void {
+  if (isHeapSmall()) runtime.collectGarbage();
+}
 
 /** Milliseconds for which a PSS is reused. The kernel walks all page tables to compute it. */
 const PSS_MAX_AGE = 1000;
@@ -25,7 +36,6 @@ function readPss(): number | undefined {
   }
 }
 
-const MIB = 2 ** 20;
 /** The sampling interval in milliseconds, and how many consecutive samples must be idle. */
 const PERIOD = 5000;
 const FIRST_PERIOD = 1000;
@@ -81,7 +91,7 @@ export function shrinkWhenIdle(): void {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
     if (memory.shouldRelease((user + system) / 1000 / period, process.memoryUsage.rss())) {
-      runtime.releaseMemory();
+      if (isHeapSmall()) runtime.releaseMemory();
       period = PERIOD;
     }
     // The first release may come before the cluster's own pods, so a new policy releases once more.

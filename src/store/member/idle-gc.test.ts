@@ -12,6 +12,7 @@ function store(collectFor: number, thresholdBytes: number, quickFrom = Number.PO
   const clock = new SimulatedClock();
   const idleGc = new IdleGc({
     churnBytes: () => written,
+    hasWork: () => false,
     collect: () => {
       if (collected++ < quickFrom) clock.advance(collectFor);
     },
@@ -44,4 +45,32 @@ test("collections resume after the machine was busy", () => {
   const counts: number[] = [];
   for (const bytes of [100, 200, 400, 800, 400, 200, 100]) counts.push(write(bytes));
   expect(counts).toEqual([1, 2, 3, 4, 5, 6, 7]);
+});
+
+test.each(["waits for its disk", "had a long turn"])("a store that %s is not idle", (cause) => {
+  const timers = new SimulatedClock();
+  let lateness = 0;
+  let isBusy = true;
+  let collected = 0;
+  const idleGc = new IdleGc({
+    churnBytes: () => 100,
+    hasWork: () => isBusy && cause === "waits for its disk",
+    collect: () => void collected++,
+    thresholdBytes: 1,
+    clock: {
+      now: () => timers.now(),
+      elapsed: () => timers.elapsed() + lateness,
+      after: (delay, callback) =>
+        timers.after(delay, () => {
+          if (isBusy && cause === "had a long turn") lateness += 800;
+          callback();
+        }),
+    },
+  });
+  idleGc.scheduleCheck();
+  timers.advance(10_000);
+  expect(collected).toBe(0);
+  isBusy = false;
+  timers.advance(1000);
+  expect(collected).toBe(1);
 });

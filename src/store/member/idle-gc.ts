@@ -1,15 +1,19 @@
 // Runs the garbage collector when the store becomes idle. The engine only collects on allocation,
 // so an idle store would keep the garbage of its last requests: 85 of 255 MiB after 100 000 pairs
 // of 1 KB.
-import { collectGarbage } from "../../platform/runtime/memory.ts";
+import { collectSmallHeap } from "../../platform/runtime/memory.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 
 /** Milliseconds without activity after which the store is idle. */
 const IDLE_DELAY = 1000;
+/** A check that is this many milliseconds late follows a long turn, and requests may be unread. */
+const MAX_LATENESS = 100;
 
 export interface IdleGcOptions {
   /** Bytes that were written or freed since the start. */
   churnBytes(): number;
+  /** Whether writes are waiting, as they do for a slow disk. */
+  hasWork(): boolean;
   collect?(): void;
   /** The growth of `churnBytes` that justifies a collection. Default 16 MiB. */
   thresholdBytes?: number;
@@ -23,6 +27,7 @@ export interface IdleGcOptions {
 
 export class IdleGc {
   readonly #churnBytes: () => number;
+  readonly #hasWork: () => boolean;
   readonly #collect: () => void;
   readonly #maxPause: number;
   readonly #clock: Clock;
@@ -36,11 +41,12 @@ export class IdleGc {
   constructor(options: IdleGcOptions) {
     const {
       churnBytes,
-      collect = collectGarbage,
+      collect = collectSmallHeap,
       thresholdBytes = 16 * 1024 * 1024,
       maxPause = 100,
     } = options;
     this.#churnBytes = churnBytes;
+    this.#hasWork = options.hasWork;
     this.#collect = collect;
     this.#thresholdBytes = thresholdBytes;
     this.#maxPause = maxPause;
@@ -49,17 +55,20 @@ export class IdleGc {
 
   /** Called after data was written or freed. */
   scheduleCheck(): void {
-    this.#timer ??= this.#clock.after(IDLE_DELAY, () => this.#check(), UNREF);
+    if (this.#timer) return;
+    const dueAt = this.#clock.elapsed() + IDLE_DELAY;
+    this.#timer = this.#clock.after(IDLE_DELAY, () => this.#check(dueAt), UNREF);
   }
 
   stop(): void {
     this.#timer?.cancel();
   }
 
-  #check(): void {
+  #check(dueAt: number): void {
     this.#timer = undefined;
     const churnBytes = this.#churnBytes();
-    const busy = churnBytes !== this.#churnAtCheck;
+    const isLate = this.#clock.elapsed() > dueAt + MAX_LATENESS;
+    const busy = churnBytes !== this.#churnAtCheck || isLate || this.#hasWork();
     this.#churnAtCheck = churnBytes;
     if (busy) return this.scheduleCheck();
     if (churnBytes - this.#churnAtCollection < this.#thresholdBytes * this.#factor) return;
