@@ -15,6 +15,7 @@ import { FailureLog } from "../platform/failure-log.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { Backoff, reflectorBackoff } from "../platform/time/backoff.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
+import { Slices } from "../platform/time/slices.ts";
 import { checkOptions, type OptionRules } from "./check-arguments.ts";
 import { unservedHint } from "./failed-requests.ts";
 import { readLimits } from "./limits.ts";
@@ -73,6 +74,9 @@ export interface InformerOptions extends Selection {
 /** Watches time out after one to two times this many seconds, as in client-go. */
 const MIN_WATCH_SECONDS = 300;
 
+/** Milliseconds. A list that takes longer is applied over several turns of the event loop. */
+const MIN_SLICE = 20;
+
 /** Objects have these fields in watch events, and may lack them in lists. */
 const noType = { apiVersion: "", kind: "" };
 
@@ -94,6 +98,11 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   readonly #unserved = Promise.withResolvers<void>();
   readonly #store = new Store<T>();
   readonly #handlers = new Set<Handler<T>>();
+  /**
+   * While a list is applied: how many changes it has made to the cache, and how many of them each
+   * handler that was added meanwhile has found there.
+   */
+  #replacement: { changes: number; seen: Map<Handler<T>, number> } | undefined;
   readonly #transport: ApiTransport;
   readonly #target: Target;
   readonly #options: InformerOptions;
@@ -174,13 +183,39 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   }
 
   /**
+   * The values under which an index has objects.
+   * @internal
+   */
+  indexValues(index: string): Iterable<string> {
+    return this.#store.indexValues(index);
+  }
+
+  /**
    * Calls the handler for each cached object, and then for each change. Returns a function that
    * removes it.
    */
   on(handler: Handler<T>): () => void {
     this.#handlers.add(handler);
+    this.#replacement?.seen.set(handler, this.#replacement.changes);
     for (const object of this.#store.list()) this.#call(() => handler.add?.(object, true));
     return () => void this.#handlers.delete(handler);
+  }
+
+  /**
+   * Like `on`, but visits a large cache over several turns of the event loop. The handler may get an
+   * object's change before its `add`, and `add` twice, but never an older version after a newer.
+   * @internal
+   */
+  onInSlices(handler: Handler<T>): { remove: () => void; visited: Promise<void> | undefined } {
+    this.#handlers.add(handler);
+    const visited = this.#newSlices().forEach(this.#store.values(), (object) => {
+      if (this.#handlers.has(handler)) this.#call(() => handler.add?.(object, true));
+    });
+    return { remove: () => void this.#handlers.delete(handler), visited };
+  }
+
+  #newSlices(): Slices {
+    return new Slices({ minimum: MIN_SLICE, clock: this.#clock });
   }
 
   /** Starts listing and watching in the background. */
@@ -297,7 +332,8 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
           ...this.#selectors(),
         });
     if (this.#stopped.aborted) return;
-    this.#replace(list.items.map(this.#transform), list.metadata.resourceVersion ?? "");
+    const version = list.metadata.resourceVersion ?? "";
+    await this.#newSlices().run(this.#replace(list.items, version, this.#transform));
   }
 
   #selectors(): Pick<Selection, "labelSelector" | "fieldSelector"> {
@@ -337,7 +373,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
       if (initial) {
         if (event.type !== "BOOKMARK") initial.push(this.#transform(event.object));
         else if (event.object.metadata.annotations?.["k8s.io/initial-events-end"] === "true") {
-          this.#replace(initial, version);
+          await this.#newSlices().run(this.#replace(initial, version, (object) => object));
           initial = undefined;
           onInitialEventsEnd();
         }
@@ -366,28 +402,59 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     for (const h of this.#handlers) this.#call(() => h.delete?.(last, { stale: false }));
   }
 
-  #replace(objects: readonly T[], resourceVersion: string): void {
-    const present = new Set(objects.map(keyOf));
-    for (const key of [...this.#store.keys()]) {
-      if (present.has(key)) continue;
-      const last = this.#store.delete(key)!;
-      for (const h of this.#handlers) this.#call(() => h.delete?.(last, { stale: true }));
+  /** Replaces the cache with a list. It yields after each object, where it may be paused. */
+  *#replace(
+    listed: readonly T[],
+    resourceVersion: string,
+    transform: (object: T) => T,
+  ): Generator<void> {
+    // A transform may throw, so all of them run before the cache changes.
+    const objects: T[] = [];
+    const present = new Set<string>();
+    for (const object of listed) {
+      objects.push(transform(object));
+      if (this.#hasSynced) present.add(keyOf(objects.at(-1)!));
+      yield;
     }
-    // Update the whole cache before any handler can read it.
-    const before = objects.map((o) => this.#store.set(o));
-    objects.forEach((object, i) => {
-      const old = before[i];
-      if (!old) for (const h of this.#handlers) this.#call(() => h.add?.(object, !this.#hasSynced));
-      else if (old.metadata.uid !== object.metadata.uid) {
-        for (const h of this.#handlers) this.#call(() => h.delete?.(old, { stale: true }));
-        for (const h of this.#handlers) this.#call(() => h.add?.(object, false));
-      } else if (!isSameObject(old, object))
-        for (const h of this.#handlers) this.#call(() => h.update?.(old, object));
-    });
+    const replacement = { changes: 0, seen: new Map<Handler<T>, number>() };
+    this.#replacement = replacement;
+    const unaware = (change: number): Handler<T>[] =>
+      [...this.#handlers].filter((h) => (replacement.seen.get(h) ?? 0) <= change);
+    for (const key of this.#store.keys()) {
+      if (!present.has(key))
+        this.#notifyOfListed(unaware(replacement.changes++), this.#store.delete(key));
+      yield;
+    }
+    // Update the whole cache before any handler of these objects can read it.
+    const first = replacement.changes;
+    const before: (T | undefined)[] = [];
+    for (const object of objects) {
+      before.push(this.#store.set(object));
+      replacement.changes++;
+      yield;
+    }
+    for (let i = 0; i < objects.length; i++) {
+      this.#notifyOfListed(unaware(first + i), before[i], objects[i]);
+      yield;
+      if (this.#stopped.aborted) return;
+    }
+    this.#replacement = undefined;
     this.#resourceVersion = resourceVersion;
     if (this.#hasSynced) return;
     this.#hasSynced = true;
     this.#markSynced();
+  }
+
+  #notifyOfListed(handlers: readonly Handler<T>[], before?: T, after?: T): void {
+    const call = (fn: (handler: Handler<T>) => void): void => {
+      for (const h of handlers) if (this.#handlers.has(h)) this.#call(() => fn(h));
+    };
+    if (before && after && before.metadata.uid === after.metadata.uid) {
+      if (!isSameObject(before, after)) call((h) => h.update?.(before, after));
+      return;
+    }
+    if (before) call((h) => h.delete?.(before, { stale: true }));
+    if (after) call((h) => h.add?.(after, !this.#hasSynced));
   }
 
   /** Calls a handler. A handler that throws must not affect the cache or other handlers. */

@@ -48,6 +48,10 @@ export class Store<T extends KubeObject> implements Lister<T> {
     return this.#objects.keys();
   }
 
+  values(): Iterable<T> {
+    return this.#objects.values();
+  }
+
   list(namespace?: string): T[] {
     return namespace === undefined
       ? [...this.#objects.values()]
@@ -59,6 +63,10 @@ export class Store<T extends KubeObject> implements Lister<T> {
     if (!found) throw new RangeError(`no index ${JSON.stringify(index)}`);
     const entries = found.get(value);
     return entries ? [...entries.values()] : [];
+  }
+
+  indexValues(index: string): Iterable<string> {
+    return this.#indexes.get(index)?.keys() ?? [];
   }
 
   countByIndex(index: string, value: string): number {

@@ -1,10 +1,13 @@
 // Paginated reads of all keys with a prefix.
 
 import { Buffer } from "../../platform/buffer.ts";
+import { Slices } from "../../platform/time/slices.ts";
 import type { KeyValue, StoreClient } from "./store-client.ts";
 
 /** Keys per range response. */
 const PAGE_SIZE = 5000;
+/** A store in this process responds at once, so only a pause between pages frees the thread. */
+const LOCAL_PAGE_SIZE = 500;
 
 /** Returns the exclusive range end for a prefix query, such as "/registry0" for "/registry/". */
 export function prefixEnd(prefix: string): Uint8Array {
@@ -25,12 +28,15 @@ export async function visitAll(
   const end = prefixEnd(prefix);
   let key: Uint8Array = Buffer.from(prefix);
   let revision = 0;
+  const limit = client.isRemote ? PAGE_SIZE : LOCAL_PAGE_SIZE;
+  const slices = new Slices({ minimum: 20 });
   for (;;) {
-    const page = await client.range(key, { end, limit: PAGE_SIZE, revision, skipCount: true });
+    const page = await client.range(key, { end, limit, revision, skipCount: true });
     revision ||= page.revision;
     for (const kv of page.kvs) visit(kv);
     const last = page.kvs.at(-1);
     if (!page.more || !last) return revision;
     key = Buffer.concat([last.key, Buffer.of(0)]);
+    if (slices.isOver) await slices.pause();
   }
 }

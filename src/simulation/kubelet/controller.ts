@@ -126,7 +126,7 @@ export class SimulatedKubelet {
       if (this.#exclusiveClaims.release(pod))
         this.#retry(this.#blocked.keysFor(pod.metadata.namespace));
     };
-    const removeHandlers = this.#pods.on({
+    const { remove: removeHandlers } = this.#pods.onInSlices({
       add: (pod) => this.enqueue(pod),
       update: (before, pod) => {
         if (this.#needsSync(before, pod)) this.enqueue(pod);
