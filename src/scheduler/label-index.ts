@@ -2,7 +2,6 @@
 // a label it requires, and a new pod is matched only against selectors that require one of its
 // labels.
 import type { Label } from "../api/rules/label-matcher.ts";
-import { labelOf } from "../api/rules/selectors.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { PodFootprint } from "./pod-info.ts";
 
@@ -39,13 +38,9 @@ function count<T>(
 }
 
 export class LabelIndex<T> {
-  readonly #nodes: () => Iterable<NodeInfo>;
-  /** A label key is indexed when a selector first uses it. */
+  /** Every label is indexed, because indexing a key at its first use would visit all pods. */
   readonly #keys = new Map<string, ByValue<T>>();
-
-  constructor(nodes: () => Iterable<NodeInfo>) {
-    this.#nodes = nodes;
-  }
+  #subscribed: Label[] = [];
 
   /**
    * Records that a pod was added to a node (1) or removed (-1), and notifies the subscribers that
@@ -57,9 +52,11 @@ export class LabelIndex<T> {
     sign: 1 | -1,
     notify: (subscriber: T) => void,
   ): void {
-    for (const [key, values] of this.#keys) {
-      const value = labelOf(pod.metadata.labels, key);
-      if (value !== undefined) count(values, value, nodeInfo, sign).forEach(notify);
+    const { labels } = pod.metadata;
+    for (const key in labels) {
+      const values = this.#valuesOf(key);
+      count(values, labels[key]!, nodeInfo, sign).forEach(notify);
+      if (values.size === 0) this.#keys.delete(key);
     }
   }
 
@@ -69,31 +66,34 @@ export class LabelIndex<T> {
    */
   subscribe(labels: readonly Label[], subscriber: T): Iterable<NodeInfo> {
     const cost = ([key, value]: Label) => {
-      const found = this.#valuesOf(key).get(value);
+      const found = this.#keys.get(key)?.get(value);
       return found ? found.nodes.size + found.subscribers.length : 0;
     };
     const [key, value] = labels.reduce((rarest, label) =>
       cost(label) < cost(rarest) ? label : rarest,
     );
     const { nodes, subscribers } = entryOf(this.#valuesOf(key), value);
-    subscribers.push(subscriber);
+    if (subscribers.push(subscriber) === 1) this.#subscribed.push([key, value]);
     return nodes.keys();
   }
 
-  clear(): void {
-    this.#keys.clear();
+  unsubscribeAll(): void {
+    for (const [key, value] of this.#subscribed) {
+      const values = this.#valuesOf(key);
+      const { nodes, subscribers } = values.get(value)!;
+      subscribers.length = 0;
+      if (nodes.size === 0) values.delete(value);
+      if (values.size === 0) this.#keys.delete(key);
+    }
+    this.#subscribed = [];
   }
 
   #valuesOf(key: string): ByValue<T> {
-    const known = this.#keys.get(key);
-    if (known) return known;
-    const values: ByValue<T> = new Map();
-    this.#keys.set(key, values);
-    for (const nodeInfo of this.#nodes())
-      for (const { pod } of nodeInfo.pods.values()) {
-        const value = labelOf(pod.metadata.labels, key);
-        if (value !== undefined) count(values, value, nodeInfo, 1);
-      }
+    let values = this.#keys.get(key);
+    if (!values) {
+      values = new Map();
+      this.#keys.set(key, values);
+    }
     return values;
   }
 }

@@ -52,3 +52,30 @@ test("counts follow relabeled, removed and re-added pods, and exclude other name
   place(cache, "b", 1);
   expect(totals()).toEqual([1, 1]);
 });
+
+test("a selector reads no other pods, at a label's first use and after the selectors are dropped", () => {
+  const cache = new Cache();
+  let reads = 0;
+  cache.setPod({
+    ...pod("other", { spec: { nodeName: "other" } }),
+    metadata: {
+      name: "other",
+      namespace: "default",
+      get labels() {
+        reads++;
+        return { app: "other" };
+      },
+    },
+  });
+  reads = 0;
+  for (let app = 0; app < 2100; app++) {
+    place(cache, `first-${app}`, app);
+    cache.counts.trim();
+    const count = cache.counts.countMatching(
+      spreadMatcher("default", { matchLabels: labelsOf(app) }),
+    );
+    place(cache, `second-${app}`, app);
+    expect(count.total).toBe(2);
+  }
+  expect(reads).toBe(0);
+});

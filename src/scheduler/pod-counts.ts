@@ -87,7 +87,7 @@ export class PodCounts {
   version = 0;
   readonly #nodes: () => Iterable<NodeInfo>;
   readonly #matchers = new Map<string, MatcherCount>();
-  readonly #byLabel: LabelIndex<MatcherCount>;
+  readonly #byLabel = new LabelIndex<MatcherCount>();
   /** Matchers that require no label, and so cannot use the label index. */
   readonly #byNamespace = new Map<string | undefined, MatcherCount[]>();
   readonly #existingTerms = new Map<string, { existing: ExistingPodTerm; count: PodCount }>();
@@ -98,7 +98,6 @@ export class PodCounts {
 
   constructor(nodes: () => Iterable<NodeInfo>) {
     this.#nodes = nodes;
-    this.#byLabel = new LabelIndex(nodes);
   }
 
   /** The affinity terms of existing pods, with the counts of the pods that have them. */
@@ -163,7 +162,7 @@ export class PodCounts {
     this.#unusedTerms.clear();
     if (this.#matchers.size < MAX_MATCHERS) return;
     this.#matchers.clear();
-    this.#byLabel.clear();
+    this.#byLabel.unsubscribeAll();
     this.#byNamespace.clear();
   }
 
