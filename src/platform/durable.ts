@@ -2,9 +2,12 @@
 // node:fs: on macOS, the node:fs versions in Bun do not use F_FULLFSYNC, so they leave the data in
 // the drive's cache.
 import {
+  closeSync,
   fdatasync as nodeFdatasync,
   fdatasyncSync as nodeFdatasyncSync,
+  fsync as nodeFsync,
   fsyncSync as nodeFsyncSync,
+  openSync,
 } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { flushDrive } from "./darwin/flush.ts";
@@ -39,4 +42,17 @@ export async function fdatasync(fd: number): Promise<void> {
 export async function fsync(file: FileHandle): Promise<void> {
   await file.sync();
   flush(file.fd);
+}
+
+/** Makes a directory's entries durable, on the thread pool. */
+export async function fsyncDirectory(dir: string): Promise<void> {
+  const fd = openSync(dir, "r");
+  try {
+    await new Promise<void>((resolve, reject) =>
+      nodeFsync(fd, (error) => (error ? reject(error) : resolve())),
+    );
+    flush(fd);
+  } finally {
+    closeSync(fd);
+  }
 }

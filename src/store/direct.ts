@@ -71,6 +71,8 @@ export class DirectClient implements StoreClient {
       const request = { key, ...options };
       checkRange(request);
       if (!options.serializable) await this.#member.consensus.readBarrier();
+      const loading = this.#member.state.mvcc.preload(request);
+      if (loading) await loading;
       return this.#member.state.mvcc.range(request);
     });
   }

@@ -11,8 +11,6 @@ import type { ValueCompressor } from "./mvcc/compressor.ts";
 import { Refused } from "./mvcc/errors.ts";
 import { StateMachine } from "./state/machine.ts";
 
-const REVISIONS_PER_YIELD = 512;
-
 /**
  * Makes a command durable, and then calls `apply`, in the order of the commands. If it rejects, it
  * has not called `apply`.
@@ -40,7 +38,7 @@ class MemoryHost implements DirectHost {
   constructor(clock: Clock, state: StateMachine, commit: Commit | undefined) {
     this.#commit = commit;
     this.state = state;
-    this.watches = new Watches(state.mvcc, REVISIONS_PER_YIELD);
+    this.watches = new Watches(state.mvcc);
     this.clock = clock;
     this.#leases = new LeaseExpirer(
       this.state.lessor,

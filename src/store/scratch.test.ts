@@ -98,7 +98,7 @@ describe.skipIf(lacks(["Linux", process.platform === "linux"]))("a member's scra
     expect(statSync(fixture.scratchFile!).mode & 0o777).toBe(0o600);
     expect(readdirSync(fixture.dataDir)).not.toContain("scratch.tmp");
     await fixture.client.compact(fixture.store.member.state.mvcc.revision, { physical: true });
-    expect(statSync(fixture.scratchFile!).size).toBe(0);
+    await eventually(() => expect(statSync(fixture.scratchFile!).size).toBe(0));
   });
 
   test.each([
@@ -113,7 +113,7 @@ describe.skipIf(lacks(["Linux", process.platform === "linux"]))("a member's scra
     await fixture.untilSpilled();
     damage(fixture.scratchFile!);
     expect(await fixture.wrongRevisions()).toEqual([]);
-    expect(fixture.scratchFile).toBeUndefined();
+    await eventually(() => expect(fixture.scratchFile).toBeUndefined());
     await fixture.write(1);
     await fixture.store.member.snapshot();
     await fixture.store.reopen(() => {});

@@ -17,6 +17,7 @@ import { type ResolvedMemberOptions, walDirOf } from "./options.ts";
 const log = logger("etcd");
 
 export class MemberDisk implements Disk {
+  isServing = false;
   readonly #member: { readonly snapshots: Snapshots };
   readonly #options: ResolvedMemberOptions;
   readonly #writeFailures = new FailureLog({ log, recovery: "The scratch file is writable again" });

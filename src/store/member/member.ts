@@ -3,7 +3,7 @@
 import { withDefaults } from "../../api/options/settings.ts";
 import type { StoreMember } from "../../client/etcd/store-client.ts";
 import { type Logger, logger } from "../../platform/log.ts";
-import { collectGarbage } from "../../platform/runtime/memory.ts";
+import { collectSmallHeap } from "../../platform/runtime/memory.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import type { AuthInfo } from "../auth/types.ts";
@@ -43,8 +43,6 @@ import { memberStatuses } from "./status.ts";
 import { VersionMonitor } from "./version-monitor.ts";
 import { Watches } from "./watches.ts";
 
-/** The number of revisions to read for unsynced watchers before yielding to the event loop. */
-const REVISIONS_PER_YIELD = 512;
 const VERSION_TIMEOUT = 2000;
 
 export class Member implements ConsensusHost {
@@ -59,6 +57,7 @@ export class Member implements ConsensusHost {
   readonly #versionMonitor: VersionMonitor;
   readonly #changer: MembershipChanger;
   readonly #quota: Quota;
+  readonly #disk: MemberDisk;
   readonly #log: Logger = logger("etcd");
   #wal!: Wal;
   #consensus!: RaftConsensus;
@@ -90,9 +89,11 @@ export class Member implements ConsensusHost {
     this.clock = options.clock ?? realClock;
     this.#idleGc = new IdleGc({
       churnBytes: () => this.#wal.bytesWritten + this.state.mvcc.counts.prunedBytes,
+      hasWork: () => this.#consensus.pendingProposals > 0 || this.snapshots.isSaving,
       clock: this.clock,
     });
     const disk = new MemberDisk(this, options);
+    this.#disk = disk;
     this.state.mvcc.compressor = options.compressor?.(disk) ?? newZstdCompressor(this.clock, disk);
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
@@ -104,7 +105,7 @@ export class Member implements ConsensusHost {
     );
     this.snapshotTrigger = new SnapshotTrigger(options.snapshotCount);
     this.#quota = new Quota(this, options);
-    this.watches = new Watches(this.state.mvcc, REVISIONS_PER_YIELD);
+    this.watches = new Watches(this.state.mvcc);
     this.leaseExpirer = new LeaseExpirer(
       this.state.lessor,
       (id) => revokeExpired(this, id),
@@ -228,6 +229,7 @@ export class Member implements ConsensusHost {
     try {
       this.#consensus = opened.startRaft(this);
       if (this.#consensus.isSingleMember) await clearOrphanedAlarms(this);
+      this.#disk.isServing = true;
       await opened.listenForPeers(this);
       if (this.#removal.isApplied) {
         await this.#removal.waitUntilSafeToStop();
@@ -342,7 +344,7 @@ export class Member implements ConsensusHost {
   async defragment(): Promise<void> {
     await this.snapshot();
     this.state.mvcc.defragment();
-    collectGarbage();
+    collectSmallHeap();
   }
 
   /** Prevents pruning of compacted history until the result is disposed. */

@@ -1,9 +1,15 @@
 // Runs the watch hub. It publishes applied events, and syncs slow watchers without blocking the
 // event loop.
 
+import { Slices } from "../../platform/time/slices.ts";
 import { onNextTurn } from "../../platform/time/timers.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";
 import { type Watcher, WatchHub, type WatchSink, type WatchSpec } from "../mvcc/watch.ts";
+
+/** Time is checked after this many revisions, whose values may be large and on the disk. */
+const REVISIONS_PER_STEP = 32;
+/** Also ends a slice, where the clock stands still. */
+const MAX_STEPS = 16;
 
 export interface MemberSink extends WatchSink {
   /** Called when the store stops. */
@@ -12,16 +18,14 @@ export interface MemberSink extends WatchSink {
 
 export class Watches {
   readonly #mvcc: Mvcc;
-  readonly #revisionsPerYield: number;
   readonly #sinks = new Map<Watcher, MemberSink>();
   #hub: WatchHub;
   #stepping = false;
   /** The number of events delivered to watchers, for metrics. */
   eventsSent = 0;
 
-  constructor(mvcc: Mvcc, revisionsPerYield: number) {
+  constructor(mvcc: Mvcc) {
     this.#mvcc = mvcc;
-    this.#revisionsPerYield = revisionsPerYield;
     this.#hub = new WatchHub(mvcc);
   }
 
@@ -104,8 +108,10 @@ export class Watches {
     if (this.#stepping || !this.#hub.hasWatchersToSync) return;
     this.#stepping = true;
     const runStep = () => {
-      if (this.#hub.syncWatchers(this.#revisionsPerYield)) this.#stepping = false;
-      else onNextTurn(runStep);
+      const slices = new Slices();
+      for (let steps = 1; !this.#hub.syncWatchers(REVISIONS_PER_STEP); steps++)
+        if (slices.isOver || steps === MAX_STEPS) return onNextTurn(runStep);
+      this.#stepping = false;
     };
     // Events must not be delivered before add() has returned.
     queueMicrotask(runStep);

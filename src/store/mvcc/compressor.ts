@@ -154,6 +154,18 @@ export class ValueCompressor {
     return true;
   }
 
+  /**
+   * Reads the blocks of old versions on the thread pool, so that reading their values does not wait
+   * for the disk. Returns undefined if none is in the scratch file.
+   */
+  preload(versions: Iterable<Version>): Promise<void> | undefined {
+    const blocks = new Set<Block<Version>>();
+    for (const { source } of versions)
+      if (source instanceof Block && !source.compressed && !this.#cache.get(source))
+        blocks.add(source);
+    return blocks.size > 0 ? this.#spilled?.preload(blocks) : undefined;
+  }
+
   /** Keeps all versions readable until the result is disposed, also those that are pruned. */
   hold(): Disposable | undefined {
     return this.#spilled?.hold();

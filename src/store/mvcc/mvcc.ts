@@ -99,6 +99,15 @@ export class Mvcc {
     return rangeOver(this.keys, request, this.pendingRevision);
   }
 
+  /** Wait for this before `range`, so that old values are not read from the disk on this thread. */
+  preload(request: RangeRequest): Promise<void> | undefined {
+    const { revision = 0, keysOnly, countOnly, sort } = request;
+    if (revision < Math.max(this.#compacted, 1) || revision >= this.#revision) return undefined;
+    if (keysOnly || countOnly || sort?.target === "value") return undefined;
+    const { kvs } = rangeOver(this.keys, { ...request, skipCount: true }, this.#revision);
+    return this.compressor?.preload(kvs);
+  }
+
   /** @throws Refused "compacted" or "future-revision" */
   checkRevision(revision: number | undefined): void {
     if (revision === undefined || revision <= 0) return;

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { zstdCodec } from "../member/compression.ts";
 import { Random } from "../raft/sim/random.ts";
 import { ScratchSpace } from "../scratch/space.ts";
@@ -21,6 +22,7 @@ class SpillingStore implements Disk {
   readonly file = new FaultyFile();
   readonly mvcc = new Mvcc();
   readonly twin = new Mvcc();
+  isServing = false;
   hasWal = true;
   rereads = 0;
 
@@ -153,6 +155,37 @@ test("blocks that a full disk refused leave the heap once it has space", () => {
   expect(store.heapBytes).toBeLessThanOrEqual(10 * 200 + limits.batchBytes);
 });
 
+test("a serving store never waits for a slow scratch file", async () => {
+  const store = new SpillingStore();
+  store.isServing = true;
+  const disk = Promise.withResolvers<void>();
+  store.file.delay = () => disk.promise;
+  store.churn(500, noise(200));
+  await nextTurn();
+  expect(store.history()).toEqual(store.history(store.twin));
+  disk.resolve();
+  await nextTurn();
+  store.tasks.runAll();
+  expect(store.heapBytes).toBeLessThanOrEqual(10 * 200 + limits.batchBytes);
+
+  const old = { key: bytes("key-"), end: bytes("key."), revision: 100 };
+  await store.mvcc.preload(old);
+  const values = (mvcc: Mvcc) => mvcc.range(old).kvs.map((kv) => text(kv.value));
+  expect(values(store.mvcc)).toEqual(values(store.twin));
+  store.compact(store.mvcc.revision);
+  await nextTurn();
+  expect([store.file.bytes.length, store.file.blockingCalls]).toEqual([0, 0]);
+});
+
+test("a read that fails once is repeated, without a reload of the store", () => {
+  const store = new SpillingStore();
+  store.churn(200, noise(200));
+  let faults = 1;
+  store.file.hasFault = (fault) => fault === "failed read" && faults-- > 0;
+  expect(store.history()).toEqual(store.history(store.twin));
+  expect([faults < 0, store.rereads]).toEqual([true, 0]);
+});
+
 test("if the WAL is unreadable too, only reads of the damaged old revisions fail", () => {
   const store = new SpillingStore();
   store.churn(200, noise(200));
@@ -177,12 +210,13 @@ test("a reader that holds a version past its compaction never gets another's byt
   expect(() => held.value).toThrow("an old revision can no longer be read");
 });
 
-test.each(seedsOf(1, 2, 3, 4, 5, 6))(
+test.each(seedsOf(1, 2, 3, 4, 5, 6, 7, 8))(
   "a random history with faults reads right, seed %d",
-  (seed) => {
+  async (seed) => {
     const random = new Random(seed);
     const store = new SpillingStore();
     const { mvcc, twin } = store;
+    store.isServing = seed > 3;
     // A failed read ends the use of the file, so some histories have none.
     store.file.hasFault = (fault) =>
       /full|failed write|short/.test(fault)
@@ -209,9 +243,15 @@ test.each(seedsOf(1, 2, 3, 4, 5, 6))(
       },
     };
     const weights = { put: 60, delete: 6, compact: 0.5, prune: 5, runTask: 10, read: 1 };
-    for (let i = 0; i < 3000; i++) steps[random.weighted(weights)](`key-${random.below(60)}`);
+    for (let i = 0; i < 3000; i++) {
+      steps[random.weighted(weights)](`key-${random.below(60)}`);
+      // Lets a call on the pool advance a little.
+      await Promise.resolve();
+    }
+    store.file.hasFault = () => false;
     steps.put("key-0");
     store.compact(mvcc.revision);
+    await nextTurn();
     expect(store.file.isClosed || store.file.bytes.length === 0).toBe(true);
   },
 );

@@ -6,6 +6,11 @@ import type { Version } from "./types.ts";
 
 /** What a store with a data directory offers for its old revisions. */
 export interface Disk {
+  /**
+   * Once true, it stays so, and the file is written on the thread pool. A store that is loading
+   * never returns to the event loop, and so writes it directly.
+   */
+  readonly isServing: boolean;
   openScratch(): ScratchSpace;
   onWriteFailed(error: unknown): void;
   onWriteSucceeded(): void;
@@ -16,13 +21,23 @@ export interface Disk {
   reread(error: unknown): (version: Version) => Uint8Array | undefined;
 }
 
+/** The bytes of blocks that share a write. */
+const BATCH_BYTES = 2 ** 20;
+/** The most bytes of blocks that were read ahead. */
+const MAX_PRELOADED_BYTES = 32 * 2 ** 20;
+
 export class SpilledBlocks {
   readonly #disk: Disk;
   readonly #space: ScratchSpace;
   readonly #extents = new Map<Block<Version>, Extent>();
-  /** The blocks that stay in the heap until a write succeeds again. */
+  /** The blocks that stay in the heap until their write has succeeded. */
   readonly #unwritten = new Set<Block<Version>>();
+  /** Blocks that were read ahead, until they are used. The oldest comes first. */
+  readonly #preloaded = new Map<Block<Version>, Uint8Array>();
+  #preloadedBytes = 0;
   #isFailing = false;
+  #isWriting = false;
+  #isClosed = false;
   #readers = 0;
   /** The blocks that were deleted while there were readers. */
   readonly #deferred: Block<Version>[] = [];
@@ -39,6 +54,10 @@ export class SpilledBlocks {
 
   /** Moves a block to the file, or keeps it for a later attempt. */
   add(block: Block<Version>): void {
+    if (this.#disk.isServing) {
+      this.#unwritten.add(block);
+      return void this.#writeOnPool();
+    }
     this.#unwritten.delete(block);
     try {
       this.#extents.set(block, this.#space.write(block.compressed!));
@@ -52,16 +71,83 @@ export class SpilledBlocks {
     }
   }
 
+  /** Writes the blocks that wait, and trims the file. After a failure, the next call tries again. */
+  async #writeOnPool(): Promise<void> {
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    try {
+      // The blocks of one turn share a write.
+      await Promise.resolve();
+      while (!this.#isClosed && (this.#unwritten.size > 0 || this.#space.canTrim))
+        await this.#writeBatch();
+    } catch (error) {
+      if (!this.#isClosed) this.#disk.onWriteFailed(error);
+    }
+    this.#isWriting = false;
+  }
+
+  async #writeBatch(): Promise<void> {
+    const blocks: Block<Version>[] = [];
+    let bytes = 0;
+    for (const block of this.#unwritten) {
+      blocks.push(block);
+      bytes += block.compressed!.length;
+      if (bytes >= BATCH_BYTES) break;
+    }
+    const extents = await this.#space.writeOnPool(blocks.map((block) => block.compressed!));
+    if (this.#isClosed) return;
+    for (const [i, block] of blocks.entries()) {
+      if (this.#unwritten.delete(block)) {
+        this.#extents.set(block, extents[i]!);
+        block.compressed = undefined;
+      } else this.#space.free(extents[i]!);
+    }
+    if (blocks.length > 0) this.#disk.onWriteSucceeded();
+  }
+
+  /** Reads blocks on the thread pool, so that `read` will not block. It never rejects. */
+  async preload(blocks: Iterable<Block<Version>>): Promise<void> {
+    let total = 0;
+    for (const block of blocks) {
+      const extent = this.#extents.get(block);
+      if (!extent || this.#preloaded.has(block)) continue;
+      total += extent.length;
+      if (total > MAX_PRELOADED_BYTES) return;
+      // `read` will find the failure again, and handle it.
+      const bytes = await this.#space.readOnPool(extent).catch(() => undefined);
+      if (!bytes || !this.#extents.has(block) || this.#preloaded.has(block)) continue;
+      this.#preloadedBytes += bytes.length;
+      for (const oldest of this.#preloaded.keys()) {
+        if (this.#preloadedBytes <= MAX_PRELOADED_BYTES) break;
+        this.#takePreloaded(oldest);
+      }
+      this.#preloaded.set(block, bytes);
+    }
+  }
+
+  #takePreloaded(block: Block<Version>): Uint8Array | undefined {
+    const bytes = this.#preloaded.get(block);
+    this.#preloaded.delete(block);
+    this.#preloadedBytes -= bytes?.length ?? 0;
+    return bytes;
+  }
+
   /** A block whose write has failed, once another has succeeded. */
   get nextRetry(): Block<Version> | undefined {
-    if (this.#isFailing || this.#unwritten.size === 0) return undefined;
+    if (this.#disk.isServing || this.#isFailing || this.#unwritten.size === 0) return undefined;
     return this.#unwritten.values().next().value;
   }
 
   /** Returns a block's compressed bytes, or undefined if it was deleted. Throws on a failed read. */
   read(block: Block<Version>): Uint8Array | undefined {
     const extent = this.#extents.get(block);
-    return extent && this.#space.read(extent);
+    if (!extent) return undefined;
+    try {
+      return this.#takePreloaded(block) ?? this.#space.read(extent);
+    } catch {
+      // A failure costs a reload of the whole store, and may pass.
+      return this.#space.read(extent);
+    }
   }
 
   delete(block: Block<Version>): void {
@@ -70,7 +156,10 @@ export class SpilledBlocks {
     if (!extent) return;
     if (this.#readers > 0) return void this.#deferred.push(block);
     this.#extents.delete(block);
+    this.#takePreloaded(block);
     this.#space.free(extent);
+    if (!this.#disk.isServing) this.#space.trim();
+    else if (this.#space.canTrim) void this.#writeOnPool();
   }
 
   /** Keeps deleted blocks readable until the result is disposed. */
@@ -97,7 +186,9 @@ export class SpilledBlocks {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#extents.clear();
+    this.#preloaded.clear();
     this.#space.close();
   }
 }

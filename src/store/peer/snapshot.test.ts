@@ -64,23 +64,22 @@ test("concurrent snapshots from two leaders both arrive intact", async () => {
     paths.map((path, i) => sent(path, BigInt(3 + i), metaOf(10 + i))),
   );
   // Interleave the two streams' chunks.
-  const gates = streams.map(() => Promise.withResolvers<void>());
-  const received = streams.map((stream, i) => {
+  let bothArrived = Promise.withResolvers<void>();
+  let arrivals = 0;
+  const received = streams.map((stream) => {
     async function* paced() {
       for (const chunk of stream) {
-        await gates[i]!.promise;
-        gates[i] = Promise.withResolvers();
+        const { promise, resolve } = bothArrived;
+        if (++arrivals % 2 === 0) {
+          bothArrived = Promise.withResolvers();
+          resolve();
+        }
+        await promise;
         yield chunk;
       }
     }
     return receiveSnapshot(own.dir, ownIds, paced(), fsync);
   });
-  for (let round = 0; round < streams[0]!.length; round++) {
-    for (const i of [0, 1]) {
-      gates[i]!.resolve();
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-  }
   const messages = await Promise.all(received);
   expect(messages.map((m) => [m.from, m.term, m.meta.index])).toEqual([
     [3n, 3, 10],

@@ -1,7 +1,10 @@
 // Streams a snapshot to a member that is too far behind: its metadata first, and then the file in
 // chunks. The receiver writes a temporary file, which is only installed once it is complete and
 // Raft accepts it.
-import { closeSync, openSync, readSync, renameSync, rmSync, writeSync } from "node:fs";
+import { closeSync, openSync, read } from "node:fs";
+import { rename, rm } from "node:fs/promises";
+import { promisify } from "node:util";
+import { copyBytes } from "../../platform/bytes.ts";
 import { fdatasync } from "../../platform/durable.ts";
 import type { Histogram } from "../../platform/metrics.ts";
 import {
@@ -14,7 +17,7 @@ import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import type { InstallSnapshot } from "../raft/messages.ts";
 import { decodeMeta, encodeMeta } from "../raft/wire.ts";
-import { partialSnapshotPath, receivedPath, verifySnapshot } from "../snapshot/file.ts";
+import { partialSnapshotPath, receivedPath, verifySnapshot, writeAll } from "../snapshot/file.ts";
 import { crc32c } from "../wal/crc32c.ts";
 import type { Identity } from "../wal/format.ts";
 
@@ -48,7 +51,7 @@ export async function sendSnapshot(
     let crc: number | undefined;
     for (;;) {
       const chunk = new Uint8Array(CHUNK);
-      const n = readSync(fd, chunk, 0, CHUNK, bytes);
+      const { bytesRead: n } = await promisify(read)(fd, chunk, 0, CHUNK, bytes);
       if (n === 0) break;
       bytes += n;
       crc = crc32c(chunk, 0, n, crc);
@@ -94,10 +97,11 @@ export async function receiveSnapshot(
           meta: decodeMeta(toBinary(SnapshotMetaSchema, meta)),
         };
       } else if (part.case === "data") {
-        for (let at = 0; at < part.value.length; )
-          at += writeSync(fd, part.value, at, part.value.length - at, bytes + at);
-        bytes += part.value.length;
-        crc = crc32c(part.value, 0, undefined, crc);
+        // The message's buffer may be reused during the write.
+        const data = copyBytes(part.value);
+        await writeAll(fd, data);
+        bytes += data.length;
+        crc = crc32c(data, 0, undefined, crc);
       } else if (part.case === "end") {
         if (Number(part.value.bytes) !== bytes || part.value.crc32c !== (crc ?? 0))
           throw rejection("it is corrupt");
@@ -114,12 +118,12 @@ export async function receiveSnapshot(
       throw rejection(error.message);
     });
   } catch (error) {
-    rmSync(temporary, { force: true });
+    await rm(temporary, { force: true });
     throw error;
   } finally {
     closeSync(fd);
   }
-  renameSync(temporary, receivedPath(dir, message.meta));
+  await rename(temporary, receivedPath(dir, message.meta));
   return message;
 }
 

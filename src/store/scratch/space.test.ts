@@ -30,6 +30,7 @@ test.each(seedsOf(1, 2, 3))(
       written.delete(extent);
     }
     for (const extent of written.keys()) space.free(extent);
+    space.trim();
     expect(file.bytes.length).toBe(0);
   },
 );

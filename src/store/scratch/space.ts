@@ -3,6 +3,7 @@
 //
 // Arrays are appended to a page, and continue on another when it is full. A page is reused once all
 // its arrays are freed. That wastes little, because a compaction frees them about in their order.
+import { Buffer } from "../../platform/buffer.ts";
 import { Heap } from "../../platform/heap.ts";
 import { crc32c } from "../wal/crc32c.ts";
 
@@ -12,6 +13,9 @@ export interface ScratchFile {
   write(bytes: Uint8Array, position: number): number;
   /** Sets the file's size. */
   resize(size: number): void;
+  readOnPool(into: Uint8Array, position: number): Promise<number>;
+  writeOnPool(bytes: Uint8Array, position: number): Promise<number>;
+  resizeOnPool(size: number): Promise<void>;
   close(): void;
 }
 
@@ -34,6 +38,8 @@ export class ScratchSpace {
   readonly #freePages = new Heap<number>((a, b) => a < b);
   /** The page that the next array continues, and its position there. */
   #tail: { page: number; offset: number } | undefined;
+  /** The file's size in pages. */
+  #filePages = 0;
 
   constructor(file: ScratchFile, pageBytes: number = PAGE_BYTES) {
     this.#file = file;
@@ -42,79 +48,129 @@ export class ScratchSpace {
 
   /** If it throws, no space stays in use. */
   write(bytes: Uint8Array): Extent {
-    const tail = this.#tail;
-    const offset = tail?.offset ?? 0;
-    const pages = tail ? [tail.page] : [];
-    if (tail) this.#users[tail.page]!++;
-    const extent = { pages, offset, length: bytes.length, checksum: crc32c(bytes) };
-    const end = offset + bytes.length;
+    const extent = this.#allocate(bytes);
     try {
-      while (pages.length * this.#pageBytes < end) pages.push(this.#takePage());
-      this.#transfer(extent, bytes, "write");
+      if (this.#users.length > this.#filePages) this.#resize();
+      for (let done = 0; done < bytes.length; )
+        done += progress("write", this.#file.write(...this.#part(extent, bytes, done)));
     } catch (error) {
       this.free(extent);
       throw error;
     }
-    const nextOffset = end % this.#pageBytes;
-    this.#tail = nextOffset > 0 ? { page: pages.at(-1)!, offset: nextOffset } : undefined;
     return extent;
+  }
+
+  /**
+   * Like `write` and `trim`, without blocking. The arrays share their writes. No other write or trim
+   * may start before it ends.
+   */
+  async writeOnPool(arrays: readonly Uint8Array[]): Promise<Extent[]> {
+    const extents = arrays.map((bytes) => this.#allocate(bytes));
+    const bytes = Buffer.concat(arrays);
+    // Each array continues where the one before it ends.
+    const pages = [...new Set(extents.flatMap((extent) => extent.pages))];
+    const all = { pages, offset: extents[0]?.offset ?? 0 };
+    try {
+      const filePages = this.#users.length;
+      if (filePages !== this.#filePages) await this.#file.resizeOnPool(filePages * this.#pageBytes);
+      this.#filePages = filePages;
+      for (let done = 0; done < bytes.length; )
+        done += progress("write", await this.#file.writeOnPool(...this.#part(all, bytes, done)));
+    } catch (error) {
+      for (const extent of extents) this.free(extent);
+      throw error;
+    }
+    return extents;
   }
 
   /** Throws unless the file has the bytes that were written. */
   read(extent: Extent): Uint8Array {
     const bytes = new Uint8Array(extent.length);
-    this.#transfer(extent, bytes, "read");
-    if (crc32c(bytes) !== extent.checksum) throw new Error("checksum mismatch");
-    return bytes;
+    for (let done = 0; done < bytes.length; )
+      done += progress("read", this.#file.read(...this.#part(extent, bytes, done)));
+    return verified(extent, bytes);
+  }
+
+  /** Like `read`, without blocking. It may fail if the extent is freed meanwhile. */
+  async readOnPool(extent: Extent): Promise<Uint8Array> {
+    const bytes = new Uint8Array(extent.length);
+    for (let done = 0; done < bytes.length; )
+      done += progress("read", await this.#file.readOnPool(...this.#part(extent, bytes, done)));
+    return verified(extent, bytes);
   }
 
   /** Must be called once for an extent, which must not be read afterwards. */
   free({ pages }: Extent): void {
+    const users = this.#users;
     for (const page of pages) {
-      if (--this.#users[page]! > 0) continue;
+      if (--users[page]! > 0) continue;
       if (this.#tail?.page === page) this.#tail = undefined;
       this.#freePages.push(page);
     }
-    this.#shrink();
+    while (users.at(-1) === 0) {
+      users.pop();
+      this.#freePages.delete(users.length);
+    }
+  }
+
+  /** Whether the file ends in free pages. */
+  get canTrim(): boolean {
+    return this.#users.length < this.#filePages;
+  }
+
+  /** Cuts the free pages off the file's end. */
+  trim(): void {
+    try {
+      if (this.canTrim) this.#resize();
+    } catch {
+      // The file only stays larger than it needs to be.
+    }
   }
 
   close(): void {
     this.#file.close();
   }
 
-  #takePage(): number {
-    let page = this.#freePages.pop();
-    if (page === undefined) {
-      page = this.#users.length;
-      this.#file.resize((page + 1) * this.#pageBytes);
-    }
-    this.#users[page] = 1;
-    return page;
+  #resize(): void {
+    this.#file.resize(this.#users.length * this.#pageBytes);
+    this.#filePages = this.#users.length;
   }
 
-  #shrink(): void {
-    const users = this.#users;
-    if (users.at(-1) !== 0) return;
-    while (users.at(-1) === 0) {
-      users.pop();
-      this.#freePages.delete(users.length);
+  #allocate(bytes: Uint8Array): Extent {
+    const tail = this.#tail;
+    const offset = tail?.offset ?? 0;
+    const pages = tail ? [tail.page] : [];
+    if (tail) this.#users[tail.page]!++;
+    const end = offset + bytes.length;
+    while (pages.length * this.#pageBytes < end) {
+      const page = this.#freePages.pop() ?? this.#users.length;
+      this.#users[page] = 1;
+      pages.push(page);
     }
-    try {
-      this.#file.resize(users.length * this.#pageBytes);
-    } catch {
-      // The file only stays larger than it needs to be.
-    }
+    const nextOffset = end % this.#pageBytes;
+    this.#tail = nextOffset > 0 ? { page: pages.at(-1)!, offset: nextOffset } : undefined;
+    return { pages, offset, length: bytes.length, checksum: crc32c(bytes) };
   }
 
-  #transfer({ pages, offset }: Extent, bytes: Uint8Array, operation: "read" | "write"): void {
+  /** The bytes from `done` to the end of their page, and their position in the file. */
+  #part(
+    { pages, offset }: Pick<Extent, "pages" | "offset">,
+    bytes: Uint8Array,
+    done: number,
+  ): [part: Uint8Array, position: number] {
     const pageBytes = this.#pageBytes;
-    for (let done = 0; done < bytes.length; ) {
-      const page = pages[Math.floor((offset + done) / pageBytes)]!;
-      const inPage = (offset + done) % pageBytes;
-      const part = bytes.subarray(done, done + pageBytes - inPage);
-      const count = this.#file[operation](part, page * pageBytes + inPage);
-      if (count === 0) throw new Error(`short ${operation}`);
-      done += count;
-    }
+    const page = pages[Math.floor((offset + done) / pageBytes)]!;
+    const inPage = (offset + done) % pageBytes;
+    return [bytes.subarray(done, done + pageBytes - inPage), page * pageBytes + inPage];
   }
+}
+
+function progress(operation: "read" | "write", count: number): number {
+  if (count === 0) throw new Error(`short ${operation}`);
+  return count;
+}
+
+function verified(extent: Extent, bytes: Uint8Array): Uint8Array {
+  if (crc32c(bytes) !== extent.checksum) throw new Error("checksum mismatch");
+  return bytes;
 }

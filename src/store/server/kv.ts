@@ -119,7 +119,11 @@ export function kvService(context: ServerContext) {
     range: rawMethod((bytes, reply) => {
       const request = readRangeRequest(bytes) ?? rangeOf(decodeRequest(RangeRequestSchema, bytes));
       checkRange(request);
-      afterReadBarrier(reply, request.serializable === true, () => range(request));
+      const serializable = request.serializable === true;
+      const read = (): void => afterReadBarrier(reply, serializable, () => range(request));
+      const loading = member.state.mvcc.preload(request);
+      if (loading) loading.then(read).catch((error: unknown) => reply.fail(rpcError(error)));
+      else read();
     }),
 
     rangeStream: (request, call) => rangeStream(context, request, call),

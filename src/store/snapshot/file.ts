@@ -1,19 +1,10 @@
 // A snapshot file has a header { "kubunsnp" | version u32 | crc32c u32 of the preceding bytes },
 // followed by chunks { length u32 | crc32c u32 | CBOR }. The last chunk holds the number of
 // preceding chunks, so that truncation is detected.
-import {
-  closeSync,
-  fstatSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  writeSync,
-} from "node:fs";
-import { rm } from "node:fs/promises";
+import { closeSync, fstatSync, openSync, readdirSync, rmSync, write } from "node:fs";
+import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { fdatasync } from "../../platform/durable.ts";
-import { syncDirectory } from "../../platform/files.ts";
+import { fdatasync, fsyncDirectory } from "../../platform/durable.ts";
 import type { Histogram } from "../../platform/metrics.ts";
 import { crc32c } from "../wal/crc32c.ts";
 import { readAt } from "../wal/files.ts";
@@ -103,8 +94,8 @@ export interface WriteTimes {
 }
 
 /**
- * Writes a temporary file, and renames it once it is durable. Yields to the event loop between
- * chunks.
+ * Writes a temporary file, and renames it once it is durable. Chunks are written on the
+ * thread pool.
  */
 export async function writeSnapshot(
   dir: string,
@@ -122,45 +113,47 @@ export async function writeSnapshot(
     const headerView = new DataView(header.buffer);
     headerView.setUint32(8, FORMAT_VERSION, true);
     headerView.setUint32(12, crc32c(header, 0, 12), true);
-    writeAll(fd, header);
+    await writeAll(fd, header);
     let count = 0;
     let unsyncedBytes = 0;
     let encoding = 0;
+    let framed = Buffer.alloc(0);
     let since = performance.now();
-    const put = (value: unknown) => {
+    const put = (value: unknown): Promise<void> => {
       const body = encode(value);
       encoding += performance.now() - since;
-      const head = new Uint8Array(CHUNK_HEADER_SIZE);
-      const view = new DataView(head.buffer);
-      view.setUint32(0, body.length, true);
-      view.setUint32(4, crc32c(body), true);
-      writeAll(fd, head);
-      writeAll(fd, body);
+      // Another snapshot may use the encoder's buffer during the write.
+      const length = CHUNK_HEADER_SIZE + body.length;
+      if (framed.length < length) framed = Buffer.allocUnsafe(2 * length);
+      framed.writeUInt32LE(body.length, 0);
+      framed.writeUInt32LE(crc32c(body), 4);
+      framed.set(body, CHUNK_HEADER_SIZE);
       count++;
       unsyncedBytes += body.length;
+      return writeAll(fd, framed.subarray(0, length));
     };
     for (const chunk of chunks) {
-      put(chunk);
+      await put(chunk);
       if (unsyncedBytes >= SYNC_BYTES) {
         unsyncedBytes = 0;
         await fdatasync(fd);
-      } else await new Promise((resolve) => setImmediate(resolve));
+      }
       since = performance.now();
     }
-    put({ end: count });
+    await put({ end: count });
     times?.snapMarshalling.observe(encoding / 1000);
     // Syncing may write megabytes, so it must not block the event loop.
     since = performance.now();
     await fdatasync(fd);
     times?.snapFsync.observe((performance.now() - since) / 1000);
   } catch (error) {
-    rmSync(temporary, { force: true });
+    await rm(temporary, { force: true });
     throw error;
   } finally {
     closeSync(fd);
   }
-  renameSync(temporary, path);
-  syncDirectory(dir);
+  await rename(temporary, path);
+  await fsyncDirectory(dir);
   return path;
 }
 
@@ -236,8 +229,14 @@ function bindCodec(e: { encode(value: unknown): Uint8Array; decode(bytes: Uint8A
   };
 }
 
-function writeAll(fd: number, bytes: Uint8Array): void {
-  for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at, bytes.length - at);
+/** Appends on the thread pool. */
+export async function writeAll(fd: number, bytes: Uint8Array): Promise<void> {
+  for (let at = 0; at < bytes.length; )
+    at += await new Promise<number>((resolve, reject) =>
+      write(fd, bytes, at, bytes.length - at, null, (error, count) =>
+        error ? reject(error) : resolve(count),
+      ),
+    );
 }
 
 const nameOf = ({ term, index }: SnapshotId) => `${hex(term)}-${hex(index)}`;

@@ -55,11 +55,25 @@ export class TestDisk implements Disposable {
     });
     for (const name of ["fsyncSync", "fdatasyncSync"])
       this.#replace(fs, name, (real, fd: number) => this.#record("sync", fd) || real(fd));
-    this.#replace(fs, "fdatasync", (real, fd: number, done: (error: unknown) => void) => {
-      if (!this.#openPaths.has(fd)) return real(fd, done);
-      // It is recorded when it ends, so a caller that does not wait shows in the order.
-      setImmediate(() => Promise.try(() => this.#record("sync", fd)).then(() => done(null), done));
+    this.#replace(fs, "write", (real, fd: number, ...rest: unknown[]) => {
+      // A spare segment is filled in the background, at any time.
+      if (!this.#openPaths.get(fd)?.endsWith(".snap.tmp")) return real(fd, ...rest);
+      const done = rest.pop() as (error: unknown, count?: number) => void;
+      const write = () => fs.writeSync(fd, ...(rest as [Uint8Array, number, number, null]));
+      setImmediate(() => Promise.try(write).then((count) => done(null, count), done));
     });
+    this.#replace(fsPromises, "rename", async (real, from: string, to: string) => {
+      this.#record("rename", from, to);
+      await real(from, to);
+    });
+    for (const name of ["fsync", "fdatasync"])
+      this.#replace(fs, name, (real, fd: number, done: (error: unknown) => void) => {
+        if (!this.#openPaths.has(fd)) return real(fd, done);
+        // It is recorded when it ends, so a caller that does not wait shows in the order.
+        setImmediate(() =>
+          Promise.try(() => this.#record("sync", fd)).then(() => done(null), done),
+        );
+      });
     this.#replace(files, "preallocate", (real, fd: number, offset: number, length: number) => {
       const isOwn = this.#record("preallocate", fd);
       return isOwn && length > this.freeBytes ? false : real(fd, offset, length);

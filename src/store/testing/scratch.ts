@@ -11,6 +11,9 @@ export class FaultyFile implements ScratchFile {
   /** Asked for each chance of a fault. */
   hasFault: (fault: ScratchFault) => boolean = () => false;
   isClosed = false;
+  /** Awaited by each call on the pool. */
+  delay: () => Promise<void> | void = () => {};
+  blockingCalls = 0;
 
   /** Each operation has each of its faults with this probability. */
   failRandomly(random: Random, probability: number): this {
@@ -19,6 +22,7 @@ export class FaultyFile implements ScratchFile {
   }
 
   read(into: Uint8Array, position: number): number {
+    this.blockingCalls++;
     if (this.isClosed || this.hasFault("failed read")) throw new Error("EIO");
     if (this.hasFault("early end")) return 0;
     const length = this.hasFault("short read") ? Math.ceil(into.length / 2) : into.length;
@@ -29,6 +33,7 @@ export class FaultyFile implements ScratchFile {
   }
 
   write(bytes: Uint8Array, position: number): number {
+    this.blockingCalls++;
     if (this.hasFault("lost write")) return bytes.length;
     const length = this.hasFault("short write") ? Math.ceil(bytes.length / 2) : bytes.length;
     this.bytes.set(bytes.subarray(0, length), position);
@@ -37,10 +42,31 @@ export class FaultyFile implements ScratchFile {
   }
 
   resize(size: number): void {
+    this.blockingCalls++;
     if (size > this.bytes.length && this.hasFault("full")) throw new Error("ENOSPC");
     const bytes = new Uint8Array(size);
     bytes.set(this.bytes.subarray(0, size));
     this.bytes = bytes;
+  }
+
+  async readOnPool(into: Uint8Array, position: number): Promise<number> {
+    await this.delay();
+    return this.#onPool(() => this.read(into, position));
+  }
+
+  async writeOnPool(bytes: Uint8Array, position: number): Promise<number> {
+    await this.delay();
+    return this.#onPool(() => this.write(bytes, position));
+  }
+
+  async resizeOnPool(size: number): Promise<void> {
+    await this.delay();
+    this.#onPool(() => this.resize(size));
+  }
+
+  #onPool<T>(call: () => T): T {
+    this.blockingCalls--;
+    return call();
   }
 
   close(): void {

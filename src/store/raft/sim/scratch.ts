@@ -15,6 +15,8 @@ const PAGE_BYTES = 3;
 export class SimScratch implements Disk {
   /** The commands that were applied after the snapshot. */
   readonly applied: Command[] = [];
+  /** The simulation has no thread pool. */
+  readonly isServing = false;
   readonly #snapshot: SavedState | undefined;
   readonly #random: Random;
 
