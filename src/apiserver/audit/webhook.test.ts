@@ -4,7 +4,7 @@ import { testPki } from "../../testing/certificates.ts";
 import { defaultGates } from "../../testing/default-version.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { parsePolicy } from "./policy.ts";
-import { AuditWebhook } from "./webhook.ts";
+import { AuditWebhook, MAX_BUFFERED_BYTES } from "./webhook.ts";
 
 interface EventList {
   items: { requestURI: string; requestObject?: object; annotations: Record<string, string> }[];
@@ -160,4 +160,14 @@ test("a batch is sent again after a 4xx response, but a review is not", async ()
   expect(statuses).toEqual([]);
   statuses = [401, 200];
   await expect(new ReviewClient(config, { backoff: 1 }).send("{}")).rejects.toThrow("credentials");
+});
+
+test("the buffer of a webhook that does not respond is limited in bytes", () => {
+  let dropped = 0;
+  const client = { send: () => new Promise<never>(() => {}) };
+  const limits = { bufferSize: 10_000, batchSize: 1, batchBytes: 1, maxBatchWait: 0 };
+  const webhook = new AuditWebhook({ client, ...limits }, (events) => (dropped += events));
+  const event = "x".repeat(MAX_BUFFERED_BYTES / 128);
+  for (let i = 0; i < 200; i++) webhook.enqueue(event);
+  expect(dropped).toBe(200 - 128);
 });

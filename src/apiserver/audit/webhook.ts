@@ -4,6 +4,8 @@ import type { ReviewClient } from "../auth/webhooks/review-client.ts";
 
 const log = logger("kube-apiserver");
 const MAX_EXTRA_SENDERS = 64;
+/** Events with bodies may have megabytes each, so their number does not limit the memory. */
+export const MAX_BUFFERED_BYTES: number = 256 * 2 ** 20;
 
 export interface AuditWebhookOptions {
   readonly client: Pick<ReviewClient, "send">;
@@ -23,6 +25,7 @@ export class AuditWebhook {
   readonly #options: AuditWebhookOptions;
   readonly #onDropped: (events: number) => void;
   #buffer: string[] = [];
+  #bufferedBytes = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
   readonly #extraSenders = new Set<Promise<void>>();
@@ -39,13 +42,15 @@ export class AuditWebhook {
    */
   enqueue(event: string): boolean {
     const { bufferSize, batchSize, maxBatchWait } = this.#options;
-    if (this.#buffer.length >= bufferSize) {
+    if (this.#buffer.length >= bufferSize || this.#bufferedBytes >= MAX_BUFFERED_BYTES) {
       this.#onDropped(1);
       return false;
     }
     this.#buffer.push(event);
+    this.#bufferedBytes += event.length;
     if (this.#buffer.length > bufferSize / 2) this.#addSender();
-    if (this.#buffer.length >= batchSize) void this.flush();
+    if (this.#buffer.length >= batchSize || this.#bufferedBytes > MAX_BUFFERED_BYTES / 8)
+      void this.flush();
     else this.#timer ??= setTimeout(() => void this.flush(), maxBatchWait);
     return true;
   }
@@ -81,7 +86,9 @@ export class AuditWebhook {
         if (count > 0 && bytes > batchBytes) break;
         count++;
       }
-      await this.#send(this.#buffer.splice(0, count));
+      const batch = this.#buffer.splice(0, count);
+      for (const event of batch) this.#bufferedBytes -= event.length;
+      await this.#send(batch);
     }
   }
 

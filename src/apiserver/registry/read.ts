@@ -6,6 +6,7 @@ import { badRequest, gone, notFound, StatusError } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd/store-client.ts";
 import type { ListOptions } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { Slices } from "../../platform/time/slices.ts";
 import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { type CacheRange, namespaceKeySpan } from "../storage/watch-cache.ts";
@@ -263,6 +264,9 @@ function cachedPage(
   });
 }
 
+/** How many objects are read from etcd and decoded at once. */
+const STORED_BATCH = 500;
+
 /** Reads a page from etcd. */
 async function storedPage(
   resource: Resource,
@@ -275,14 +279,17 @@ async function storedPage(
   let { from = keyPrefix, revision = 0 } = where;
   let more = true;
   let left = 0;
+  const slices = new Slices();
   while (more && (!limit || entries.length < limit)) {
-    const batchSize = selection.matches && limit ? Math.max(limit, 500) : limit;
+    if (slices.isOver) await slices.pause();
+    const wanted = limit && !selection.matches ? limit - entries.length : STORED_BATCH + 1;
     const part = await resource.storage.rangeAt(
       resource.watchCache,
       keyPrefix,
       from,
       revision,
-      batchSize,
+      Math.min(wanted, STORED_BATCH),
+      wanted > STORED_BATCH,
     );
     revision ||= part.revision;
     more = part.more;

@@ -358,7 +358,7 @@ export class Cacher {
 
   /**
    * Reads a page of a collection from etcd at a given revision, ordered by key. `from` is the first
-   * key, inclusive.
+   * key, inclusive. With `skipCount`, the result's count may be too low.
    */
   async rangeAt(
     watchCache: WatchCache,
@@ -366,6 +366,7 @@ export class Cacher {
     from: string,
     revision: number,
     limit: number,
+    skipCount = false,
   ) {
     this.rollbackGuard.throwIfLost();
     const start = `${this.prefix}${watchCache.prefix}/`;
@@ -374,6 +375,7 @@ export class Cacher {
         end: prefixEnd(start + keyPrefix),
         revision,
         ...(limit ? { limit } : {}),
+        skipCount,
       }),
     );
     const entries = result.kvs.map((kv) =>

@@ -11,6 +11,7 @@ import { logger } from "../../platform/log.ts";
 import { type Codec, decryptionErrorOf } from "./codec.ts";
 import { EncodingBudget } from "./encoding-budget.ts";
 import { Entry } from "./entry.ts";
+import { HistoryBudget } from "./history-budget.ts";
 import type { IndexFunc } from "./indexes.ts";
 import { SnapshotEventBuffer } from "./joining.ts";
 import { WatchCache } from "./watch-cache.ts";
@@ -35,12 +36,19 @@ interface UnreadableValue {
   readonly kv: KeyValue;
 }
 
+function loadedEntry(key: string, kv: KeyValue, object: KubeObject): Entry {
+  const entry = new Entry(key, kv.modRevision, object);
+  entry.storedBytes = kv.value.length;
+  return entry;
+}
+
 export class Collections {
   readonly #backend: CollectionsBackend;
   /** The storage prefix with its trailing slash, such as "/registry/". */
   readonly #prefix: string;
   readonly #codec: Codec;
   readonly #encodings = new EncodingBudget();
+  readonly #history = new HistoryBudget();
   readonly #watchCaches = new Map<string, WatchCache>();
   /**
    * Collections added after the initial load, such as for a new CRD. Each stays here until the
@@ -64,7 +72,7 @@ export class Collections {
   add(prefix: string, indexes?: Record<string, IndexFunc>): WatchCache {
     let watchCache = this.#watchCaches.get(prefix);
     if (!watchCache) {
-      watchCache = new WatchCache(prefix, indexes, undefined, this.#encodings);
+      watchCache = new WatchCache(prefix, indexes, this.#history, this.#encodings);
       this.#watchCaches.set(prefix, watchCache);
       if (this.#loaded) this.#loadAddedCollection(watchCache);
     }
@@ -74,6 +82,7 @@ export class Collections {
   drop(watchCache: WatchCache): void {
     if (this.#watchCaches.get(watchCache.prefix) === watchCache)
       this.#watchCaches.delete(watchCache.prefix);
+    watchCache.dropHistory(0);
     this.#pendingLoads.delete(watchCache);
   }
 
@@ -98,7 +107,7 @@ export class Collections {
       const revision = await this.#backend.visit(from, (kv) => {
         const key = Buffer.from(kv.key).toString("utf8", from.length);
         const object = this.#decode(watchCache, key, kv);
-        if (object) entries.push(new Entry(key, kv.modRevision, object));
+        if (object) entries.push(loadedEntry(key, kv, object));
         else unreadable.push({ watchCache, key, kv });
       });
       // A full reload has superseded this load.
@@ -132,8 +141,7 @@ export class Collections {
       const location = this.#locate(this.#pathOf(kv.key));
       if (!location) return;
       const object = this.#decode(location.watchCache, location.key, kv);
-      if (object)
-        found.get(location.watchCache)?.push(new Entry(location.key, kv.modRevision, object));
+      if (object) found.get(location.watchCache)?.push(loadedEntry(location.key, kv, object));
       else unreadable.push({ ...location, kv });
     });
     for (const [watchCache, entries] of found) {
@@ -182,7 +190,7 @@ export class Collections {
         continue;
       }
       watchCache.unreadable.delete(key);
-      watchCache.apply(key, kv.modRevision, object, performance.now());
+      watchCache.apply(key, kv.modRevision, object, performance.now(), result.value.length);
       watchCache.dropHistory(revision());
     }
   }

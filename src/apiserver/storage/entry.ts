@@ -21,6 +21,8 @@ export class Entry<T extends KubeObject = KubeObject> implements Encoded {
   /** Undefined outside a watch cache, where the encodings end with the request. */
   #pool: EncodingPool | undefined;
   wasRead = false;
+  /** The size of its value in etcd, if a watch cache holds it. */
+  storedBytes = 0;
 
   constructor(key: string, revision: number, object: T, stored?: Entry) {
     this.key = key;
@@ -118,6 +120,6 @@ export interface WatchCacheEvent {
   readonly before?: Entry;
   /** Milliseconds on a monotonic clock. */
   readonly recordTime: number;
-  /** The stored size of the new version. */
+  /** The stored size of the larger of the two versions. */
   readonly bytes: number;
 }

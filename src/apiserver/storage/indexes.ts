@@ -34,6 +34,9 @@ export interface IndexTerm {
 const MAX_ON_DEMAND = 16;
 const IDLE_TTL = 300_000;
 
+/** How many rows one lookup adds to a new index. Each takes about a microsecond. */
+export const ROWS_PER_LOOKUP = 20_000;
+
 const emptyRows = new SortedRows();
 
 interface IndexState {
@@ -42,6 +45,8 @@ interface IndexState {
   readonly rows: Map<string, SortedRows>;
   /** The last use, in milliseconds on a monotonic clock. Undefined for a permanent index. */
   lastUsed: number | undefined;
+  /** The rows that are still to be added. It also yields those that were created since. */
+  unindexed?: Iterator<Row> | undefined;
 }
 
 export class Indexer {
@@ -55,22 +60,27 @@ export class Indexer {
 
   /**
    * The candidate rows for a term, or undefined if the index would omit an object whose value is
-   * unknown. The first use of an index builds it from all rows.
+   * unknown. A large index is built by its first several lookups, which also return undefined.
    */
   find(
     { name, indexFunc, value }: IndexTerm,
-    all: Iterable<Row>,
+    all: ReadonlyMap<string, Row>,
     now: number,
   ): SortedRows | undefined {
     let index = this.#all.get(name);
     if (!index) {
-      index = { indexFunc: guarded(indexFunc), rows: new Map(), lastUsed: now };
-      for (const row of all) indexRow(index, row);
+      index = {
+        indexFunc: guarded(indexFunc),
+        rows: new Map(),
+        lastUsed: now,
+        unindexed: all.values(),
+      };
       this.#all.set(name, index);
       this.#evictLeastRecentlyUsed();
     }
     if (index.lastUsed !== undefined) index.lastUsed = now;
-    if (index.rows.has(UNKNOWN_VALUE)) return undefined;
+    continueBuilding(index);
+    if (index.unindexed || index.rows.has(UNKNOWN_VALUE)) return undefined;
     return index.rows.get(value) ?? emptyRows;
   }
 
@@ -133,6 +143,14 @@ function put({ rows }: IndexState, value: string, row: Row): void {
     rows.set(value, found);
   }
   found.add(row);
+}
+
+function continueBuilding(index: IndexState): void {
+  for (let i = 0; index.unindexed && i <= ROWS_PER_LOOKUP; i++) {
+    const next = index.unindexed.next();
+    if (next.done) index.unindexed = undefined;
+    else indexRow(index, next.value);
+  }
 }
 
 function indexRow(index: IndexState, row: Row): void {

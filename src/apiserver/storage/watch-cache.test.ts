@@ -4,7 +4,8 @@ import type { KubeObject } from "../../api/object.ts";
 import { messageSchema } from "../../api/schema.ts";
 import type { KeyValue } from "../../client/etcd/store-client.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
-import type { IndexTerm } from "./indexes.ts";
+import { HistoryBudget } from "./history-budget.ts";
+import { type IndexTerm, ROWS_PER_LOOKUP } from "./indexes.ts";
 import type { ChangeFilter } from "./listeners.ts";
 import type { KeySpan } from "./rows.ts";
 import { type CacheRange, namespaceKeySpan, WatchCache } from "./watch-cache.ts";
@@ -222,9 +223,9 @@ describe("history", () => {
   });
 
   test("keeps within its limit of bytes, but never drops the last change", () => {
-    const b = new WatchCache("pods", {}, 100);
-    const histories = [60, 40, 1, 500, 50, 50].map((bytes) => {
-      write(b, "a/x", "n", 0, bytes);
+    const b = new WatchCache("pods", {}, new HistoryBudget(100));
+    const histories = [60, 40, 1, 500, 50, 50].map((bytes, i) => {
+      write(b, `a/${i}`, "n", 0, bytes);
       return history(b);
     });
     expect(histories).toEqual([[1], [1, 2], [2, 3], [4], [5], [5, 6]]);
@@ -234,7 +235,7 @@ describe("history", () => {
     ["reset", (cache) => cache.reset([], 10)],
     ["dropHistory", (cache) => cache.dropHistory(10)],
   ])("starts again after %s, with its whole limit of bytes", (_, discard) => {
-    const b = new WatchCache("pods", {}, 100);
+    const b = new WatchCache("pods", {}, new HistoryBudget(100));
     for (let i = 0; i < 3; i++) write(b, "a/x", "n", 0, 50);
     discard(b);
     expect([b.changesAfter(9), b.changesAfter(10)]).toEqual([undefined, []]);
@@ -242,6 +243,24 @@ describe("history", () => {
     expect(history(b)).toEqual([11, 12]);
     write(b, "a/x", "n", 0, 50);
     expect(history(b)).toEqual([12, 13]);
+  });
+
+  test("shares its limit of bytes with other collections, and the largest gives way", () => {
+    const budget = new HistoryBudget(100);
+    const busy = new WatchCache("configmaps", {}, budget);
+    const quiet = new WatchCache("pods", {}, budget);
+    write(quiet, "a/x", "n", 0, 10);
+    for (let i = 0; i < 10; i++) write(busy, "a/x", "n", 0, 30);
+    expect([history(quiet).length, history(busy).length]).toEqual([1, 3]);
+    write(quiet, "a/x", "n", 0, 10);
+    expect([history(quiet).length, history(busy).length]).toEqual([2, 2]);
+  });
+
+  test("counts the object that a deletion keeps", () => {
+    const b = new WatchCache("pods", {}, new HistoryBudget(100));
+    for (let i = 0; i < 10; i++) write(b, `a/${i}`, "n", 0, 50);
+    for (let i = 0; i < 10; i++) write(b, `a/${i}`);
+    expect(history(b)).toEqual([19, 20]);
   });
 
   test("never starts earlier after dropHistory", () => {
@@ -269,7 +288,7 @@ describe("history", () => {
   });
 
   test("frees an old index value while the object has later changes", () => {
-    const b = new WatchCache("pods", { "spec.nodeName": nodeOf }, 1);
+    const b = new WatchCache("pods", { "spec.nodeName": nodeOf }, new HistoryBudget(1));
     for (const node of ["n1", "n2", "n3", "n4"]) write(b, "a/x", node, 0, 1);
     write(b, "a/y", "n5");
     const scanned = ["n1", "n2", "n3", "n4"].map((node) =>
@@ -407,4 +426,26 @@ test("every retained revision can be listed, from any key and by index", () => {
     }),
     { numRuns: 30 },
   );
+});
+
+test("a large index is built by several lookups, which see the changes between them", () => {
+  const b = new WatchCache("pods");
+  const size = 2.5 * ROWS_PER_LOOKUP;
+  for (let i = 0; i < size; i++) b.apply(`a/${i}`, i + 1, pod("a", `${i}`, "other", i + 1), 0);
+  let calls = 0;
+  const indexFunc = (entry: Entry): string | undefined => {
+    calls++;
+    return nodeOf(entry);
+  };
+  const indexTerms = [{ name: "node", indexFunc, value: "n" }];
+  const wanted = new Set<string>();
+  for (const key of ["a/0", `a/${size - 1}`, "a/1", "a/new"]) {
+    write(b, key, "n");
+    wanted.add(key);
+    calls = 0;
+    const found = visited(b, { from: "", indexTerms }).filter((entry) => nodeOf(entry) === "n");
+    expect(new Set(keysOf(found))).toEqual(wanted);
+    expect(calls).toBeLessThan(ROWS_PER_LOOKUP + 10);
+  }
+  expect(visited(b, { from: "", indexTerms })).toHaveLength(4);
 });

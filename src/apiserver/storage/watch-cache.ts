@@ -3,10 +3,10 @@
 // order.
 
 import type { KeyValue } from "../../client/etcd/store-client.ts";
-import { MAX_HISTORY_BYTES } from "../../platform/history-limit.ts";
 import { unreadableError } from "./codec.ts";
 import { EncodingBudget } from "./encoding-budget.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
+import { HistoryBudget } from "./history-budget.ts";
 import { Indexer, type IndexFunc, type IndexTerm } from "./indexes.ts";
 import { type ChangeFilter, type Listener, Listeners } from "./listeners.ts";
 import { type HistoryEvent, type KeySpan, Row, SortedRows } from "./rows.ts";
@@ -55,10 +55,9 @@ export class WatchCache {
   readonly #deleted = new SortedRows();
   readonly #indexer: Indexer;
   readonly #listeners = new Listeners();
-  readonly #maxHistoryBytes: number;
+  readonly #historyBudget: HistoryBudget;
   #size = 0;
   #ring: HistoryEvent[] = [];
-  #historyBytes = 0;
   #head = 0;
   /** Every change after this revision is in the ring. */
   #oldestRevision = 0;
@@ -71,12 +70,12 @@ export class WatchCache {
   constructor(
     prefix: string,
     indexes: Record<string, IndexFunc> = {},
-    maxHistoryBytes: number = MAX_HISTORY_BYTES,
+    historyBudget: HistoryBudget = new HistoryBudget(),
     encodings: EncodingBudget = new EncodingBudget(),
   ) {
     this.#encodings = encodings;
     this.prefix = prefix;
-    this.#maxHistoryBytes = maxHistoryBytes;
+    this.#historyBudget = historyBudget;
     this.#indexer = new Indexer(indexes);
   }
 
@@ -143,7 +142,7 @@ export class WatchCache {
     let rows = this.#sorted;
     let fewest = indexTerms.length > 0 ? rows.count(span) : 0;
     for (const term of indexTerms) {
-      const found = this.#indexer.find(term, this.#rows.values(), this.#now);
+      const found = this.#indexer.find(term, this.#rows, this.#now);
       if (!found) continue;
       const count = found.count(span);
       if (count >= fewest) continue;
@@ -182,7 +181,7 @@ export class WatchCache {
     this.#deleted.clear();
     this.#indexer.clear();
     this.#ring = [];
-    this.#historyBytes = 0;
+    this.#historyBudget.remove(this);
     this.#head = 0;
     this.#oldestRevision = revision;
     this.#size = 0;
@@ -195,14 +194,17 @@ export class WatchCache {
     revision: number,
     object: Entry["object"] | undefined,
     recordTime: number,
-    bytes = 0,
+    storedBytes = 0,
   ): WatchCacheEvent | undefined {
     const row = this.#rows.get(key);
     const before = row?.entry;
+    // A change keeps the version before it in memory, also if it deletes or shrinks the object.
+    const bytes = Math.max(storedBytes, before?.storedBytes ?? 0);
     let change: HistoryEvent;
     if (object) {
       // All revisions of an object share one key string.
       const entry = new Entry(row?.key ?? key, revision, object);
+      entry.storedBytes = storedBytes;
       change = {
         revision,
         type: before ? "MODIFIED" : "ADDED",
@@ -240,6 +242,7 @@ export class WatchCache {
       this.#record(row, change);
     }
     this.expire(recordTime);
+    this.#historyBudget.enforce(this, bytes);
     this.#listeners.dispatch(change);
     return change;
   }
@@ -294,32 +297,32 @@ export class WatchCache {
     if (row.lastChange) row.lastChange.newer = change;
     row.lastChange = change;
     this.#ring.push(change);
-    this.#historyBytes += change.bytes;
+    this.#historyBudget.add(this, change.bytes);
   }
 
   /** Evicts old changes from the history. */
   expire(now: number): void {
     this.#now = now;
-    const ring = this.#ring;
-    let head = this.#head;
-    while (this.#isOverLimit(ring.length - head, now - (ring[head]?.recordTime ?? now))) {
-      this.#oldestRevision = ring[head]!.revision;
-      this.#evictChange(ring[head]!);
-      // The array is only compacted occasionally, so overwrite the slot now to let its objects be
-      // garbage collected.
-      ring[head++] = evictedSlot;
+    for (;;) {
+      const changes = this.#ring.length - this.#head;
+      if (changes <= MIN_HISTORY) return;
+      const age = now - this.#ring[this.#head]!.recordTime;
+      if (age <= HISTORY_RETENTION_MS && changes <= MAX_HISTORY) return;
+      this.evictOldestChange();
     }
-    if (head > 1024 && head * 2 > ring.length) {
-      this.#ring = ring.slice(head);
-      head = 0;
-    }
-    this.#head = head;
   }
 
-  /** @param age of the oldest change, in milliseconds */
-  #isOverLimit(changes: number, age: number): boolean {
-    if (changes > 1 && this.#historyBytes > this.#maxHistoryBytes) return true;
-    return changes > MIN_HISTORY && (age > HISTORY_RETENTION_MS || changes > MAX_HISTORY);
+  /** The history must not be empty. */
+  evictOldestChange(): void {
+    const oldest = this.#ring[this.#head]!;
+    this.#oldestRevision = oldest.revision;
+    this.#evictChange(oldest);
+    // The array is only compacted occasionally, so overwrite the slot now to let its objects be
+    // garbage collected.
+    this.#ring[this.#head++] = evictedSlot;
+    if (this.#head <= 1024 || this.#head * 2 <= this.#ring.length) return;
+    this.#ring = this.#ring.slice(this.#head);
+    this.#head = 0;
   }
 
   /**
@@ -335,7 +338,7 @@ export class WatchCache {
 
   /** Takes the oldest change out of the history of its key. */
   #evictChange(change: HistoryEvent): void {
-    this.#historyBytes -= change.bytes;
+    this.#historyBudget.add(this, -change.bytes);
     const row = this.#rows.get(change.entry.key)!;
     if (change.newer) change.newer.older = undefined;
     else row.lastChange = undefined;
