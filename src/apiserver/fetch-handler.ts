@@ -43,6 +43,7 @@ export class FetchHandler {
       certificate: undefined,
       certificateError: undefined,
       user,
+      isInProcess: true,
     };
     return fetchThrough(
       (exchange, fields, end) => this.#dispatcher.request1(exchange, fields, end, peer),

@@ -435,14 +435,23 @@ interface CachedFrame {
   readonly type: string;
   readonly info: Kind;
   readonly encoder: Encoder;
+  /** The version of PartialObjectMetadata, if that replaces the object. */
+  readonly partial: string | undefined;
   readonly bytes: Uint8Array;
+  /** The entry's frame in another form. */
+  readonly other: CachedFrame | undefined;
 }
 
-/** A small cache suffices, because all watchers receive a change in the same event loop turn. */
-const MAX_CACHED_FRAMES = 100;
+/** The cache holds the changes that some watchers have received and others have not yet. */
+const MAX_CACHED_FRAMES = 2048;
 const MAX_CACHED_BYTES = 8 * 1024 * 1024;
 const frameCache = new Map<Entry, CachedFrame>();
 let cachedBytes = 0;
+
+export function dropCachedFrames(): void {
+  if (cachedBytes > 0) frameCache.clear();
+  cachedBytes = 0;
+}
 
 /** What one watcher holds while it waits for a slow reader, unless a single frame is larger. */
 export const MAX_CHUNK_BYTES = 256 * 1024;
@@ -451,28 +460,6 @@ const PIECE_BYTES = 64 * 1024;
 
 const joined = (parts: readonly Uint8Array[]): Uint8Array =>
   parts.length === 1 ? parts[0]! : Buffer.concat(parts);
-
-/** The frame of a full-object event, shared by all watchers that use this encoding. */
-function cachedEventFrame(
-  type: string,
-  info: Kind,
-  entry: Entry,
-  form: ResponseFormat,
-): Uint8Array {
-  const { encoder } = form;
-  const cached = frameCache.get(entry);
-  if (cached && cached.type === type && cached.info === info && cached.encoder === encoder)
-    return cached.bytes;
-  const parts = encoder.event(type, encoder.wrapItem(info, itemOf(info, entry, form)));
-  const bytes = joined(parts);
-  if (frameCache.size >= MAX_CACHED_FRAMES || cachedBytes >= MAX_CACHED_BYTES) {
-    frameCache.clear();
-    cachedBytes = 0;
-  }
-  cachedBytes += bytes.length;
-  frameCache.set(entry, { type, info, encoder, bytes });
-  return bytes;
-}
 
 /** Turns the events of one watch into frames. */
 export class EventEncoder {
@@ -526,11 +513,48 @@ export class EventEncoder {
     );
   }
 
+  /** Like `frame`, but undefined for an object that `chunks` sends in pieces. */
+  smallFrame(item: WatchItem): Uint8Array | undefined {
+    const cached = this.#cachedFrame(item);
+    if (cached && cached.length <= PIECE_BYTES) return cached;
+    return this.#partsIfLarge(item) ? undefined : this.frame(item);
+  }
+
+  /** Except for tables, all watchers that use the same encoding share an object's frame. */
   frame(item: WatchItem): Uint8Array {
+    const cached = this.#cachedFrame(item);
+    if (cached) return cached;
     const { encoder, negotiated: n } = this.#form;
-    return "entry" in item && !n.as
-      ? cachedEventFrame(item.type, this.#info, item.entry, this.#form)
-      : joined(encoder.event(item.type, this.#bytes(item)));
+    const bytes = joined(encoder.event(item.type, this.#bytes(item)));
+    if (!("entry" in item) || isTable(n)) return bytes;
+    if (frameCache.size >= MAX_CACHED_FRAMES || cachedBytes >= MAX_CACHED_BYTES) dropCachedFrames();
+    const { type, entry } = item;
+    const other = frameCache.get(entry);
+    frameCache.set(entry, {
+      type,
+      info: this.#info,
+      encoder,
+      partial: n.as?.version,
+      bytes,
+      other,
+    });
+    // The cache also keeps the entry in memory.
+    cachedBytes += Math.max(bytes.length, entry.storedBytes);
+    return bytes;
+  }
+
+  #cachedFrame(item: WatchItem): Uint8Array | undefined {
+    const { encoder, negotiated: n } = this.#form;
+    if (!("entry" in item) || isTable(n)) return undefined;
+    for (let frame = frameCache.get(item.entry); frame; frame = frame.other)
+      if (
+        frame.type === item.type &&
+        frame.info === this.#info &&
+        frame.encoder === encoder &&
+        frame.partial === n.as?.version
+      )
+        return frame.bytes;
+    return undefined;
   }
 
   #bytes(item: WatchItem): Uint8Array {
@@ -538,6 +562,7 @@ export class EventEncoder {
     if (item.type === "ERROR") return encoder.object(item.status);
     if (item.type === "BOOKMARK")
       return encoder.object(this.#bookmark(item.resourceVersion, item.initialEventsEnd));
+    if (!n.as) return encoder.wrapItem(this.#info, itemOf(this.#info, item.entry, this.#form));
     if (isPartial(n)) return encoder.object(toPartialMetadata(this.#form, item.entry.object));
     const first = this.#first;
     this.#first = false;

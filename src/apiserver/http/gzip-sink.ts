@@ -44,6 +44,7 @@ export async function writeGzipped(
   await sink.write(header);
   await write({
     ...sink,
+    connection: undefined,
     async write(chunk) {
       const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
       crc = crc32(bytes, crc);

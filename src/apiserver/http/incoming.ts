@@ -12,6 +12,8 @@ import { RequestState } from "./request-state.ts";
 /** A client that the program which embeds the API server may already have authenticated. */
 export interface ApiPeer extends Peer {
   readonly user?: UserInfo | undefined;
+  /** Whether its requests are calls, which have no socket. */
+  readonly isInProcess?: boolean;
 }
 
 export class Incoming {
@@ -98,6 +100,11 @@ export class Incoming {
   /** The client's "host:port". Empty for an in-process request. */
   get remoteAddress(): string {
     return this.#peer?.address ?? "";
+  }
+
+  /** The same object for all requests of a connection. Undefined for a request without a socket. */
+  get connection(): object | undefined {
+    return this.#peer?.isInProcess ? undefined : this.#peer;
   }
 
   /** Makes an HTTP/2 client open a new connection for its next request. */

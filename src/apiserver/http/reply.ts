@@ -11,6 +11,8 @@ export interface Sink {
   write(chunk: Uint8Array | string): Promise<void> | void;
   /** Whether the reader cannot tell where chunks end, so that a watch event may span several. */
   readonly isByteStream?: boolean;
+  /** Identifies the connection, if `write` copies straight to its send buffer. */
+  readonly connection?: object | undefined;
   /** Sends the headers now, before there is anything to write. */
   flush(): void;
   /** Aborts when the client disconnects. Already aborted for a HEAD request. */

@@ -39,6 +39,7 @@ import { deleteOptions, listOptions, watchOptions, writeOptions } from "./query.
 import { Reply } from "./reply.ts";
 import { attributesOf } from "./request-info.ts";
 import type { Warnings } from "./warnings.ts";
+import { fanOut } from "./watch-sender.ts";
 
 /** The longest delay of setTimeout. A longer one would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -398,6 +399,7 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
       const undo = sink.onShutdown(stop);
       try {
         if (sink.signal.aborted) return;
+        if (sink.connection && source === watcher) return await fanOut.send(watcher, events, sink);
         for (let batch = await source.next(); batch; batch = await source.next()) {
           let bytesInTurn = 0;
           for (const chunk of events.chunks(batch, sink.isByteStream)) {

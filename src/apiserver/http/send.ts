@@ -211,6 +211,7 @@ async function stream(
   await write({
     signal: headOnly ? AbortSignal.abort() : bodyReader.signal,
     isByteStream: true,
+    connection: request.connection,
     flush: begin,
     onShutdown,
     write(chunk) {

@@ -30,6 +30,8 @@ export type WatchItem =
 const MAX_QUEUED = 10_000;
 /** The same limit in stored bytes. Queued events keep old versions of their objects in memory. */
 export const MAX_QUEUED_BYTES = 32 * 2 ** 20;
+/** A longer queue is not reused, so that a burst does not hold memory for the life of a watch. */
+const MAX_REUSED = 64;
 const BOOKMARK_INTERVAL = 60_000;
 
 /** All watchers of a change share one entry, and so its encoding. */
@@ -49,18 +51,18 @@ function lastMatchingState({ entry }: WatchCacheEvent, before: Entry): Entry {
 
 /**
  * Translates a change for a selector. An object that starts or stops matching is ADDED or DELETED.
+ * Where it can, it returns the change itself, which all watchers share.
  */
 function forSelection(
   change: WatchCacheEvent,
   s: Selection,
 ): { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry } | undefined {
   const { type, entry, before } = change;
-  if (!s.matches && s.namespace === undefined) return { type, entry };
-  if (type === "DELETED")
-    return before && matchesSelection(s, before) ? { type, entry } : undefined;
+  if (!s.matches && s.namespace === undefined) return change;
+  if (type === "DELETED") return before && matchesSelection(s, before) ? change : undefined;
   const matchesNow = matchesSelection(s, entry);
   const matchedBefore = before !== undefined && matchesSelection(s, before);
-  if (matchesNow) return { type: matchedBefore ? "MODIFIED" : "ADDED", entry };
+  if (matchesNow) return matchedBefore || type === "ADDED" ? change : { type: "ADDED", entry };
   return matchedBefore ? { type: "DELETED", entry: lastMatchingState(change, before) } : undefined;
 }
 
@@ -73,6 +75,7 @@ export class Watcher {
   #ended = false;
   /** Changes that wait for their conversion. */
   readonly #unconverted: WatchCacheEvent[] = [];
+  #unconvertedBytes = 0;
   readonly #cleanups: (() => void)[] = [];
 
   constructor(resource: Resource) {
@@ -85,17 +88,30 @@ export class Watcher {
    */
   async next(): Promise<WatchItem[] | undefined> {
     for (;;) {
-      if (this.#queue.length) {
-        const batch = this.#queue;
-        this.#queue = [];
-        this.#queuedBytes = 0;
-        return batch;
-      }
+      if (this.#queue.length) return this.swapQueue([]);
       if (this.#ended) return undefined;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+      await new Promise<void>((resolve) => this.wakeOnce(resolve));
     }
+  }
+
+  /** Whether no more events will be queued. */
+  get hasEnded(): boolean {
+    return this.#ended;
+  }
+
+  /** Returns the queued events, and reuses an array that the reader is done with for the next. */
+  swapQueue(used: WatchItem[]): WatchItem[] {
+    const batch = this.#queue;
+    this.#queue = used.length > MAX_REUSED ? [] : used;
+    // Unlike setting the length, this keeps the array's capacity.
+    while (this.#queue.length > 0) this.#queue.pop();
+    this.#queuedBytes = 0;
+    return batch;
+  }
+
+  /** Calls `wake` at the next event, or when the watch ends. */
+  wakeOnce(wake: () => void): void {
+    this.#wake = wake;
   }
 
   push(item: WatchItem, bytes = 0): void {
@@ -112,15 +128,22 @@ export class Watcher {
     this.#wakeReader();
   }
 
-  /** Queues a change if it affects the selection. */
-  handleChange(change: WatchCacheEvent, selection: Selection): void {
+  /**
+   * Queues a change if it affects the selection.
+   * @param bytes what it counts against the queue's limit
+   */
+  handleChange(change: WatchCacheEvent, selection: Selection, bytes = change.bytes): void {
     if (this.#resource.strategy.versions?.convertByWebhook) {
-      this.#unconverted.push(change);
+      if (this.#ended) return;
+      if (this.#unconverted.length >= MAX_QUEUED || this.#unconvertedBytes >= MAX_QUEUED_BYTES)
+        return this.close();
+      this.#unconverted.push({ ...change, bytes });
+      this.#unconvertedBytes += bytes;
       if (this.#unconverted.length === 1) void this.#convertPending(selection);
       return;
     }
     try {
-      this.#enqueueIfSelected(change, selection);
+      this.#enqueueIfSelected(change, selection, bytes);
     } catch (error) {
       this.#fail(error);
     }
@@ -133,10 +156,11 @@ export class Watcher {
     this.close();
   }
 
-  #enqueueIfSelected(change: WatchCacheEvent, selection: Selection): void {
+  #enqueueIfSelected(change: WatchCacheEvent, selection: Selection, bytes: number): void {
     const item = forSelection(change, selection);
-    if (item)
-      this.push({ type: item.type, entry: servedView(this.#resource, item.entry) }, change.bytes);
+    if (!item) return;
+    const entry = servedView(this.#resource, item.entry);
+    this.push(entry === item.entry ? item : { type: item.type, entry }, bytes);
   }
 
   /** Converts pending changes through the webhook, and queues them in order. */
@@ -147,9 +171,10 @@ export class Watcher {
       for (let change = this.#unconverted[0]; change; change = this.#unconverted[0]) {
         const next = change;
         await withServedViews(this.#resource, entries, async () =>
-          this.#enqueueIfSelected(next, selection),
+          this.#enqueueIfSelected(next, selection, next.bytes),
         );
         this.#unconverted.shift();
+        this.#unconvertedBytes -= next.bytes;
       }
     } catch (error) {
       this.#fail(error);
@@ -254,7 +279,7 @@ function startFromCache(
     const missed = watchCache.changesAfter(requestedRevision);
     if (!missed) throw resourceVersionTooOld(requestedRevision, watchCache.oldestRevision);
     // The history holds these anyway, and the client has had no chance to read them.
-    for (const change of missed) watcher.handleChange({ ...change, bytes: 0 }, selection);
+    for (const change of missed) watcher.handleChange(change, selection, 0);
   }
   resource.watchers.add(watcher);
   watcher.onClose(() => resource.watchers.delete(watcher));
