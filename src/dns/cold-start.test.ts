@@ -47,6 +47,8 @@ async function start(options: Partial<DnsServerOptions> = {}) {
   });
   stack.defer(() => server.stop());
   const started = server.start();
+  // The test may await it only after it has failed.
+  started.catch(() => undefined);
   const port = await until("the port", () => Number(new URL(server.address).port));
   const rcode = async (name: string, type: "A" | "PTR" = "A") =>
     (await sendQuery(port, name, type)).rcode;
@@ -133,11 +135,11 @@ test.each<[string, (file: string) => void]>([
   ["is missing", (file) => rmSync(file)],
   ["is corrupt", (file) => writeFileSync(file, "{")],
   ["is invalid", (file) => writeFileSync(file, '{"Corefile":". {"}')],
-])("with an invalid Corefile and a copy that %s, it forwards nothing", async (_, change) => {
-  const { rcode, event, finding } = await restartWithTypo(change);
-  expect([await rcode("stub.test"), upstream.queries]).toEqual(["SERVFAIL", []]);
-  expect(event).toMatch(/serving only the cluster's own names.*line 2/);
-  expect(finding).toMatch(/serves only the cluster's own names.*line 2/);
+])("with an invalid Corefile and a copy that %s, it refuses to start", async (_, change) => {
+  await expect(restartWithTypo(change)).rejects.toThrow(
+    /^the Corefile in the ConfigMap dns of default is invalid: line 2.*; correct it$/,
+  );
+  expect(upstream.queries).toEqual([]);
 });
 
 test("with an invalid Corefile where there was none, it keeps the default", async () => {

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
+import { UsageError } from "../api/options/usage-error.ts";
 import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { Informer, InformerFactory } from "../client/informer.ts";
@@ -44,6 +45,8 @@ interface ConfigMapSource {
   name: string;
   /** Keeps the last valid data, for a start while the API server is down or the data is invalid. */
   copyFile?: string;
+  /** What to do if neither the ConfigMap nor the copy is valid at the start. */
+  remedy?: string;
 }
 
 export interface DnsServerOptions extends Partial<DnsSettings> {
@@ -77,10 +80,6 @@ const SYNC_WAIT = 3000;
 const DEFAULT_SERVED =
   "the default configuration, which forwards all names outside the cluster to the machine's DNS servers";
 
-const NOTHING_FORWARDED = "only the cluster's own names";
-
-type Fallback = typeof DEFAULT_SERVED | typeof NOTHING_FORWARDED;
-
 /** The ConfigMap with which k3s and AKS extend their Corefile. */
 const CUSTOM_CONFIG_MAP = "coredns-custom";
 const CUSTOM_IGNORED = `the ConfigMap ${CUSTOM_CONFIG_MAP} has no effect in kubun: move its entries into the Corefile of the ConfigMap coredns`;
@@ -110,8 +109,8 @@ export class DnsServer implements Component {
   #podsSynced: Promise<void> | undefined;
   /** Milliseconds. */
   #lameDuck = 0;
-  /** Describes the configuration in force, unless it is from a Corefile. */
-  #fallback: Fallback | undefined = NOTHING_FORWARDED;
+  /** The configuration in force, once there is one. */
+  #configuration: Configuration | undefined;
   /** What `copyFile` holds. */
   #copy: ConfigMapData | undefined;
   #ready = false;
@@ -239,8 +238,12 @@ export class DnsServer implements Component {
     }
   }
 
-  /** Resolves when the ConfigMap, or its absence, is in effect. */
-  async #watchConfigMap({ namespace, name, copyFile }: ConfigMapSource): Promise<void> {
+  /**
+   * Resolves when the ConfigMap, or its absence, is in effect.
+   * @throws UsageError if neither it nor the copy is valid
+   */
+  async #watchConfigMap(source: ConfigMapSource): Promise<void> {
+    const { namespace, name, copyFile, remedy = "correct it" } = source;
     const informer = this.#informers.for(configMaps, {
       namespace,
       fieldSelector: `metadata.name=${name}`,
@@ -259,13 +262,21 @@ export class DnsServer implements Component {
       const data = map ? (map.data ?? {}) : null;
       if (await this.#reload(() => this.#fromConfigMap(data), map)) saveCopy(data);
     };
-    const exists = informer.lister.list().length > 0;
-    // An invalid Corefile leaves the previous configuration in force, so there has to be one. It
-    // must not send names to servers that the Corefile would have kept them from.
-    if (!exists) void this.#apply(this.#defaultConfiguration);
-    else if (this.#fallback === NOTHING_FORWARDED)
-      void this.#apply(defaultConfiguration(this.#options, undefined), NOTHING_FORWARDED);
-    if (!exists) saveCopy(null);
+    const [initial] = informer.lister.list();
+    // An invalid Corefile leaves the previous configuration in force, so there has to be one. The
+    // default would send names to servers that the Corefile keeps them from.
+    if (initial && !this.#configuration) {
+      try {
+        this.#fromConfigMap(initial.data ?? {});
+      } catch (cause) {
+        const where = `the Corefile in the ConfigMap ${name} of ${namespace}`;
+        throw new UsageError(`${where} is invalid: ${(cause as Error).message}; ${remedy}`);
+      }
+    }
+    if (!initial) {
+      void this.#apply(this.#defaultConfiguration);
+      saveCopy(null);
+    }
     if (name === "coredns") this.#watchCustomConfigMap(namespace);
     this.#removeHandlers.push(
       informer.on({
@@ -304,8 +315,8 @@ export class DnsServer implements Component {
     } catch (error) {
       const { message } = error as Error;
       this.#reloadError = message;
-      const outcome = this.#fallback
-        ? `Failed to load Corefile; serving ${this.#fallback}`
+      const outcome = this.#configuration?.isDefault
+        ? `Failed to load Corefile; serving ${DEFAULT_SERVED}`
         : "Failed to reload Corefile; keeping the previous configuration";
       this.#log.error(outcome, undefined, { err: message });
       if (map)
@@ -319,10 +330,8 @@ export class DnsServer implements Component {
     }
   }
 
-  async #apply(
-    { servers, files, warnings, isDefault }: Configuration,
-    fallback: Fallback = DEFAULT_SERVED,
-  ): Promise<void> {
+  async #apply(configuration: Configuration): Promise<void> {
+    const { servers, files, warnings } = configuration;
     this.hasLocalMetrics = servers.some((server) => server.hasLocalMetrics);
     for (const warning of warnings)
       this.#log.warn("Ignoring Corefile directive", { what: warning });
@@ -343,7 +352,7 @@ export class DnsServer implements Component {
     this.#forwarders = blocks.flatMap(({ forwarders }) => forwarders);
     this.metrics.caches = this.#forwarders.map(({ cache }) => cache);
     this.#handler.configure(blocks);
-    this.#fallback = isDefault ? fallback : undefined;
+    this.#configuration = configuration;
   }
 
   /** Starts watching pods, and resolves when the zone has all of them. */
@@ -373,10 +382,10 @@ export class DnsServer implements Component {
     const findings = this.#forwarders.flatMap(({ problem }): ComponentFinding[] =>
       problem ? [{ code: "UpstreamDnsFailing", detail: problem }] : [],
     );
-    const instead = this.#fallback ? ` and serves ${this.#fallback}` : "";
+    const instead = this.#configuration?.isDefault ? ` and serves ${DEFAULT_SERVED}` : "";
     if (this.#reloadError)
       findings.push({
-        code: this.#fallback === NOTHING_FORWARDED ? "CorefileInvalid" : "EditIgnored",
+        code: "EditIgnored",
         detail: `kube-dns ignores its invalid Corefile${instead}: ${this.#reloadError}`,
       });
     if (this.#customConfigMap?.lister.list().some(hasEntries))

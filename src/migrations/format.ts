@@ -3,7 +3,7 @@
  * objects. The first migration after a release raises it. Releases up to 0.9.0 wrote the oldest of
  * the formats 1 to 9 that could hold a cluster, so those numbers do not tell its age.
  */
-export const FORMAT = 10;
+export const FORMAT = 11;
 
 /** The steps that data of `format` has not been through. */
 export const stepsAfter = <S extends { readonly format: number }>(

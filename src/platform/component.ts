@@ -50,7 +50,6 @@ export interface ComponentFinding {
     | "PodSandboxFailing"
     | "PodStartFailing"
     | "UpstreamDnsFailing"
-    | "CorefileInvalid"
     | "EditIgnored"
     | "ProxyPortInUse"
     | "NodePortsUnserved"

@@ -6,6 +6,7 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { urlPort } from "../../platform/url-port.ts";
+import { remedy } from "../model/remedy.ts";
 import { type ApiAccess, transportOf } from "../processes/api-access.ts";
 
 export interface DnsProgramSettings {
@@ -29,7 +30,12 @@ export default function dnsProgram(settings: DnsProgramSettings): Component {
     domain,
     listen: [{ host: ip, port: Number(readText(portFile) ?? 0) }],
     resolvConf: "/etc/resolv.conf",
-    corefile: { namespace: "kube-system", name: "coredns", copyFile },
+    corefile: {
+      namespace: "kube-system",
+      name: "coredns",
+      copyFile,
+      remedy: `correct it with kubectl. If the cluster is down, first start it without DNS: ${remedy("up --detach --disable dns")}; afterwards, run ${remedy("up --detach --disable dns-")}`,
+    },
   };
   return openDns(options, function* (server, answer) {
     writeAtomic(portFile, String(urlPort(server.address)), 0o600);

@@ -9,7 +9,6 @@ test.each([
   unhealthy("kube-scheduler", "its loop has stopped"),
   unhealthy("manifests", "/m/a.yaml: line 1: mapping values are not allowed"),
   problem("DnsFailing", "kubernetes.default", "the query failed"),
-  problem("CorefileInvalid", "own", "unknown plugin"),
   problem("PodNetworkDown", "own", "the uplink is gone"),
   problem("NodeNotReady", "own", "container runtime is down"),
 ])("$code fails up: $message", (error) => {

@@ -76,11 +76,6 @@ export const problemKinds = {
     remedy: () =>
       `check the Service kube-dns and the ConfigMap coredns in kube-system, and see ${remedy("logs")}`,
   },
-  CorefileInvalid: {
-    severity: "error",
-    message: (_, detail) => detail,
-    remedy: () => "correct the Corefile in the ConfigMap coredns of kube-system",
-  },
   UpstreamDnsFailing: {
     severity: "warning",
     message: (_, why) => `pods cannot resolve names outside the cluster: ${why}`,

@@ -118,6 +118,14 @@ test("deleted classes stay deleted, and only kubun's DNS Service gets the metric
 test.each([
   ["  lameduck 5\n", "  lameduck 5s\n"],
   ["health { lameduck 15 }", "health { lameduck 15s }"],
+  ["health {\n lameduck soon\n}", "health {\n lameduck 0s\n}"],
+  ["health {\n lameduck\n}", "health {\n lameduck 0s\n}"],
+  ["hosts {\n reload 10 # s\n}", "hosts {\n reload 10s # s\n}"],
+  ["hosts {\n reload soon\n}", "hosts {\n reload 5s\n}"],
+  ["reload\nreload 0\nreload 1m30s", "reload\nreload 0\nreload 1m30s"],
+  ["192.0.2.1 reload db\nreload {$EVERY}", "192.0.2.1 reload db\nreload {$EVERY}"],
+  ["rewrite stop ttl a.test 300-30", "rewrite stop ttl a.test 30"],
+  ["rewrite ttl regex 9-1 30-300", "rewrite ttl regex 9-1 30-300"],
   ["lameduck 5s\n# lameduck 5", "lameduck 5s\n# lameduck 5"],
 ])("%p in a Corefile becomes %p", async (before, after) => {
   const key = "configmaps/kube-system/coredns";

@@ -2,6 +2,8 @@
 //
 // @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import { run, TestCluster, until } from "../support/cluster.ts";
 import { BOX, buildBox } from "../support/images.ts";
@@ -296,7 +298,7 @@ test("the node has the control plane's role, and a patch of the Corefile takes e
   );
 });
 
-test("the last valid Corefile is served after down and up", async () => {
+test("the last valid Corefile is served after down and up, and without one up says what to do", async () => {
   const patch = (Corefile: string) =>
     cluster.kubectl([
       ...["patch", "configmap", "-n", "kube-system", "coredns"],
@@ -311,7 +313,23 @@ test("the last valid Corefile is served after down and up", async () => {
   );
   await resolves();
   await patch(". {\n cahce\n}");
-  expect((await cluster.kubun(["down"])).code).toBe(0);
+  expect((await cluster.kubun(["down", "--data-dir", cluster.dataDir])).code).toBe(0);
   await cluster.start();
   expect(await resolves()).toContain("192.0.2.31");
+
+  expect((await cluster.kubun(["down", "--data-dir", cluster.dataDir])).code).toBe(0);
+  rmSync(join(cluster.dataDir, "corefile.json"));
+  const refused = await cluster.kubun(["up", "--detach", ...cluster.flags]);
+  expect(refused.stderr).toMatch(/Corefile .* is invalid: line 2.*--disable dns .*--disable dns-/);
+  expect(refused.code).not.toBe(0);
+  expect(
+    await cluster.kubun(["up", "--detach", ...cluster.flags, "--disable", "dns"]),
+  ).toMatchObject({ code: 0 });
+  await patch(
+    ". {\n kubernetes cluster.local\n hosts {\n 192.0.2.32 printer.example\n fallthrough\n }\n}",
+  );
+  expect(
+    await cluster.kubun(["up", "--detach", ...cluster.flags, "--disable", "dns-"]),
+  ).toMatchObject({ code: 0 });
+  expect(await resolves()).toContain("192.0.2.32");
 });

@@ -73,7 +73,6 @@ const cases: Record<ProblemCode, Case> = {
   ComponentRemoved: { testedIn: "broken-components.test.ts" },
   DnsFailing: {},
   UpstreamDnsFailing: MACHINE_FAULTS,
-  CorefileInvalid: { hasNoCommand: true },
   PodTrafficBlocked: {},
   PodTrafficFailing: {},
   RoutingConflict: MACHINE_FAULTS,
