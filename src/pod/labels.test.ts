@@ -2,11 +2,10 @@ import { expect, test } from "bun:test";
 import { containerAnnotations, containerHash, matchesHash } from "./labels.ts";
 import { makePod } from "./testing.ts";
 
-test("a container's hash matches upstream's, and earlier versions' hashes are recognized", () => {
+test("a container's hash matches upstream's", () => {
   const container = { name: "c", image: "kubun.dev/bun" };
   expect(containerHash(container)).toBe("3a03367");
-  expect(["3a03367", "ecf90c86", "", "1"].map((hash) => matchesHash(hash, container))).toEqual([
-    true,
+  expect(["3a03367", "", "1"].map((hash) => matchesHash(hash, container))).toEqual([
     true,
     true,
     false,

@@ -194,6 +194,6 @@ const identity = (c: { name: string; image?: string }) =>
 export const containerHash = (c: { name: string; image?: string }): string =>
   hashOf(`([]uint8)[${new TextEncoder().encode(identity(c)).join(" ")}]`);
 
-/** Whether a container's hash matches this spec. A stored one may be that of the JSON text. */
+/** Whether a container's hash matches this spec. */
 export const matchesHash = (hash: string, c: { name: string; image?: string }): boolean =>
-  hash === "" || hash === containerHash(c) || hash === hashOf(identity(c));
+  hash === "" || hash === containerHash(c);

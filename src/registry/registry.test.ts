@@ -202,7 +202,6 @@ test("a tag that looks like a temporary file is listed, and the file of an inter
   const digest = await push("temporary", "v1.2.3.tmp", "layer");
   await push("temporary", "v1", "layer");
   writeFileSync(join(dir, "repositories/temporary/_tags/v2.7~0.tmp"), digest);
-  writeFileSync(join(dir, "repositories/temporary/_tags/v2.7.0.tmp"), "");
   expect(JSON.parse(await text("temporary/tags/list")).tags).toEqual(["v1", "v1.2.3.tmp"]);
 });
 

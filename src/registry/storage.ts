@@ -147,12 +147,7 @@ export class Storage {
   }
 
   tags(repository: string): string[] {
-    // An interrupted write may have left an empty file whose name is a valid tag.
-    const isLeftover = (name: string): boolean =>
-      name.endsWith(".tmp") && !this.resolveTag(repository, name);
-    return namesIn(this.#path(repository, "_tags")).filter(
-      (name) => isTag(name) && !isLeftover(name),
-    );
+    return namesIn(this.#path(repository, "_tags")).filter(isTag);
   }
 
   resolveTag(repository: string, tag: string): string | undefined {

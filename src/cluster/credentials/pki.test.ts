@@ -73,16 +73,6 @@ test("certificates issued while the clock was ahead are valid after it is correc
     expect(Date.parse(new X509Certificate(cert).validFrom)).toBeLessThan(Date.now() - 14 * HOUR);
 });
 
-test("a stored certificate with a name that Go rejects is replaced", () => {
-  const path = mkdtempSync(join(tmpdir(), "kubun-pki-"));
-  using _ = { [Symbol.dispose]: () => rmSync(path, { recursive: true }) };
-  const leaf = (...hosts: string[]) =>
-    Pki.open(path).leaf({ name: "apiserver", commonName: "a", hosts }).cert;
-  const [broken, replaced] = [leaf("localhost", "Jörgs-Laptop"), leaf("localhost")];
-  expect(replaced).not.toBe(broken);
-  expect(leaf("localhost")).toBe(replaced);
-});
-
 test.each([1970, 2045])(
   "a CA that was created in %d is valid once the clock is right",
   async (year) => {

@@ -8,7 +8,6 @@ import {
   type CertificateSpec,
   findIssuer,
   generateEcKeys,
-  isCertificateHost,
   issueCertificate,
   type KeyPair,
   privatePem,
@@ -195,8 +194,6 @@ export class Pki {
     const names = new Set(
       (cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")),
     );
-    // A certificate with an invalid host name is replaced.
-    if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
     // A certificate spells out the zeros of an IPv6 address.
     return (spec.hosts ?? []).every((h) => names.has(h) || (isIP(h) === 6 && cert.checkIP(h)));
   }

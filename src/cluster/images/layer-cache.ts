@@ -13,7 +13,7 @@ import { openUserNamespace, removeAsMappedRoot } from "../machine/namespaces/id-
 import type { DataDir } from "../model/data-dir.ts";
 import { ignoreSystemError } from "../model/state-dir.ts";
 import { isRoot } from "../model/user.ts";
-import { formerCacheDir, imageStoreOf, layerCacheDir } from "./layer-sharing.ts";
+import { imageStoreOf, layerCacheDir } from "./layer-sharing.ts";
 
 /** Deleting fewer files than this takes too little time to leave it to another process. */
 const MIN_FILES_FOR_BACKGROUND = 5000;
@@ -37,6 +37,8 @@ const openCache = (): LayerCache | undefined =>
 const remove = (dirs: readonly string[]): Promise<void> =>
   isRoot() ? removeGarbage(dirs) : removeAsMappedRoot(dirs);
 
+export const removeCacheDir = async (dir: string): Promise<void> => remove([openCacheDir(dir)]);
+
 /** Removes what is left of a cache that has no layers and no users. */
 function removeIfEmpty({ dir }: LayerCache): void {
   if (["holders", "layers", "tmp"].some((name) => namesIn(join(dir, name)).length > 0)) return;
@@ -47,7 +49,6 @@ function removeIfEmpty({ dir }: LayerCache): void {
 
 /** Empties the cache. Clusters keep their layers, and may go on pulling meanwhile. */
 export async function clearLayerCache(): Promise<void> {
-  if (isLinux && existsSync(formerCacheDir())) await remove([openCacheDir(formerCacheDir())]);
   const cache = openCache();
   if (cache === undefined) return;
   await remove(cache.clear());

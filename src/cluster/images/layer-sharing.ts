@@ -1,30 +1,17 @@
 // Where the nodes of a machine find each other's layers, and the user's layer cache.
 import { readdirSync } from "node:fs";
-import { basename, dirname, isAbsolute, join, resolve } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { toBytes } from "../../api/quantity.ts";
-import { homeDirectory } from "../../platform/home-directory.ts";
 import type { SharingOptions } from "../../runtime/images/sharing.ts";
 import { isNodeDir } from "../model/layout.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import { StateSubdir, stateDir } from "../model/state-dir.ts";
-import { isRealRoot } from "../model/user.ts";
 
 /**
  * The layer cache of this process's user. Under sudo that is root. Running containers use its
  * files, so it is not where cache cleaners look.
  */
 export const layerCacheDir = (): string => join(stateDir(), StateSubdir.layers);
-
-/** The former cache of hard links, which is only ever deleted. */
-export function formerCacheDir(): string {
-  const { KUBUN_HOME, XDG_CACHE_HOME = "" } = process.env;
-  if (KUBUN_HOME) return resolve(KUBUN_HOME, "cache/images");
-  if (isRealRoot()) return "/var/cache/kubun/images";
-  return join(
-    isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homeDirectory(), ".cache"),
-    "kubun/images",
-  );
-}
 
 /** The image store of a node, whose directory of images and containers is in `parent`. */
 export const imageStoreOf = (parent: string, node = "node"): string =>
@@ -46,7 +33,6 @@ export function layerSharing(
       maxSize: imageCacheSize === undefined ? undefined : toBytes(imageCacheSize),
       // The image store may be on a file system that only the cluster has mounted.
       tokenFile: join(dir, "layer-cache-token"),
-      formerDir: formerCacheDir(),
     },
   };
 }

@@ -1,7 +1,8 @@
 // Whether this kubun can open a cluster that another version has written, or still runs.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { migrateFiles, migrationRefusal } from "../../migrations/cluster/mod.ts";
+import { migrateFiles } from "../../migrations/cluster/files.ts";
+import { migrationRefusal } from "../../migrations/cluster/mod.ts";
 import {
   hasTooOldNamespaces,
   isTooOldToTakeOver,

@@ -3,7 +3,8 @@
 import { mkdirSync, openSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { finishMigration, migrateFiles } from "../../migrations/cluster/mod.ts";
+import { migrateFiles } from "../../migrations/cluster/files.ts";
+import { finishMigration } from "../../migrations/cluster/mod.ts";
 import { FORMAT } from "../../migrations/format.ts";
 import type { Component } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";

@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { FORMAT, stepsAfter } from "../format.ts";
-import type { ClusterMigration, MigratedDir } from "./step.ts";
+import type { ClusterMigration } from "./step.ts";
 import { steps } from "./steps.ts";
 
 /** cluster.json as any release has written it. */
@@ -60,11 +60,6 @@ export async function migrationRefusal(
     if (refusal) return refusal;
   }
   return undefined;
-}
-
-/** Call it at a start, before any component runs. */
-export async function migrateFiles(record: ClusterFile, dir: MigratedDir): Promise<void> {
-  for (const step of stepsAfter(steps, record.format)) await step.files?.(record, dir);
 }
 
 /** Closes the way back after a good start. The caller stores the result. */

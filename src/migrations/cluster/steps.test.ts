@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { createPrivateKey } from "node:crypto";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "../../cluster/credentials/pki.ts";
@@ -92,4 +92,23 @@ test("a PKCS#8 key becomes readable for Java, and its certificate stays", async 
   await open();
   expect(Pki.open(dir.file("pki")).leaf(spec)).toEqual(made);
   expect(made.key).toStartWith("-----BEGIN EC PRIVATE KEY-----");
+});
+
+test("a certificate with an invalid host name is issued again, and the others stay", async () => {
+  const pki = Pki.open(dir.file("pki"));
+  const spec = { name: "server", commonName: "server", hosts: ["localhost", "::1"] };
+  const invalid = pki.leaf({ ...spec, hosts: [...spec.hosts, "Jörgs-Laptop"] });
+  const valid = pki.leaf({ ...spec, name: "other" });
+  await open();
+  expect(pki.leaf(spec).cert).not.toBe(invalid.cert);
+  expect(pki.leaf({ ...spec, name: "other" })).toEqual(valid);
+});
+
+test("the registry loses the empty files of interrupted writes, and keeps its tags", async () => {
+  const tags = dir.file("registry/repositories/team/app/_tags");
+  mkdirSync(tags, { recursive: true });
+  const files = { v1: "sha256:1", "v1.2.3.tmp": "sha256:2", "v2.7.0.tmp": "" };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(tags, name), text);
+  await open();
+  expect(readdirSync(tags).sort()).toEqual(["v1", "v1.2.3.tmp"]);
 });

@@ -5,6 +5,8 @@ import { privateKeys } from "./10-private-keys.ts";
 import { savedFlags } from "./10-saved-flags.ts";
 import { unenforcedPolicies } from "./10-unenforced-policies.ts";
 import { unfinishedWork } from "./10-unfinished-work.ts";
+import { certificateHosts } from "./11-certificate-hosts.ts";
+import { registryTags } from "./11-registry-tags.ts";
 import type { ClusterMigration } from "./step.ts";
 
 /** In the order in which they run. */
@@ -17,4 +19,7 @@ export const steps: readonly ClusterMigration[] = [
   podSecurityExemptions,
   privateKeys,
   unenforcedPolicies,
+  // Format 11.
+  certificateHosts,
+  registryTags,
 ];

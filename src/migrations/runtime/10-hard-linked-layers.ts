@@ -28,8 +28,6 @@ export async function unshareLayer(
   const isDone = (): boolean => store.idOf(name) !== name || existsSync(join(path, UNSHARED));
   if (isDone()) return;
   try {
-    // The cache may have the only other links.
-    await sharing.removeFormerCache();
     using _claim = await sharing.claim(`copy ${name}`);
     if (isDone()) return;
     if (await runInThread("hasOutsideLinks", join(path, "diff")))

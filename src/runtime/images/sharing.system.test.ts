@@ -75,7 +75,6 @@ describe.skipIf(lacks("root"))("shared layers", () => {
           dir: join(dir, cache),
           maxSize,
           tokenFile: join(dir, name, `${node}.token`),
-          formerDir: join(dir, "former"),
         },
       });
       stack.defer(() => store.close());
@@ -420,17 +419,16 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const tar = await layerWith("a");
     const name = digestOf(tar);
     const layerIn = (store: string) => join(dir, store, "layers", name.slice(7));
-    const layers = ["former", "one/node1", "one/node2", "alone/node1"].map(layerIn);
+    const layers = ["one/node1", "one/node2", "alone/node1"].map(layerIn);
     for (const layer of layers) {
       mkdirSync(join(layer, "diff"), { recursive: true, mode: 0o700 });
       for (const [file, text] of Object.entries({ fits: "any", synced: "", size: "1" }))
         writeFileSync(join(layer, file), text);
     }
-    const [cached, first, second, alone] = layers.map((layer) => join(layer, "diff"));
+    const [first, second, alone] = layers.map((layer) => join(layer, "diff"));
     writeFileSync(join(first!, "a"), "a");
     linkSync(join(first!, "a"), join(second!, "a"));
     writeFileSync(join(alone!, "a"), "a");
-    linkSync(join(alone!, "a"), join(cached!, "a"));
     const nodes = [...cluster("one"), cluster("alone")[0]];
     for (const node of nodes) {
       node.add({ config: configOf([tar]), names: ["app:1"] });

@@ -5,7 +5,6 @@ import { basename, join } from "node:path";
 import { errorCode, errorMessage } from "../../platform/errors.ts";
 import { logger } from "../../platform/log.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
-import { removeTree } from "../../platform/remove-tree.ts";
 import { LayerCache } from "./cache.ts";
 import { openCacheDir } from "./cache-dir.ts";
 import { Registration } from "./cache-holders.ts";
@@ -21,8 +20,6 @@ export interface CacheSettings {
   readonly maxSize?: number | undefined;
   /** The file that proves that the node exists (cache-holders.ts). */
   readonly tokenFile: string;
-  /** The former cache of hard links, which is only ever deleted. */
-  readonly formerDir?: string;
 }
 
 export interface SharingOptions {
@@ -71,10 +68,7 @@ const writablePath = (path: string): string => resolveInside(machineRoot(), path
 /** The inverse of `writablePath`: the path by which containers mount a layer. */
 export const mountablePath = (path: string): string => path.slice(machineRoot().length);
 
-/**
- * False in an isolated node whose pool was deleted and
- * made again.
- */
+/** False in an isolated node whose pool was deleted and made again. */
 function isMountable(dir: string): boolean {
   const written = statSync(dir, { bigint: true });
   const mounted = statSync(mountablePath(dir), { bigint: true, throwIfNoEntry: false });
@@ -92,7 +86,6 @@ export class Sharing implements Disposable {
   #opened: { cache: LayerCache; registration: Registration } | undefined;
   #lastWarning = "";
   #lastShortage = "";
-  #formerCacheRemoval: Promise<void> | undefined;
 
   /** @param root the node's own image store */
   constructor(root: string, options?: SharingOptions) {
@@ -248,20 +241,6 @@ export class Sharing implements Disposable {
     const garbage = this.openCache()?.clear() ?? [];
     await removeGarbage(garbage);
     return garbage.length > 0;
-  }
-
-  /** Deletes the former cache, whose links keep space in use. */
-  removeFormerCache(): Promise<void> {
-    const remove = async (): Promise<void> => {
-      const dir = this.#options.cache?.formerDir;
-      if (dir !== undefined && existsSync(writablePath(dir))) await removeTree(openCacheDir(dir));
-    };
-    this.#formerCacheRemoval ??= remove().catch((error: unknown) =>
-      log.warn("Failed to delete the former layer cache", {
-        err: errorMessage(error),
-      }),
-    );
-    return this.#formerCacheRemoval;
   }
 
   [Symbol.dispose](): void {

@@ -509,7 +509,6 @@ export class ImageStore {
     const garbage = this.#layers.sweep(this.#layersOfImages(), inUse);
     this.#removeUnusedBlobs();
     await removeGarbage(garbage);
-    await this.#sharing.removeFormerCache();
   }
 
   #removeUnusedBlobs(): void {
