@@ -1,11 +1,12 @@
 // Finds the containers that can write to a node's volumes.
+
 import { join } from "node:path";
 import type { NodeHome } from "../cluster/model/node-layout.ts";
 import { tryReadDir } from "../cluster/model/state-dir.ts";
 import { kubeletDir } from "../cluster/node/paths.ts";
 import { embeddedPaths } from "../cluster/node/runtime.ts";
-import { isWithin } from "../kubelet/model/node-paths.ts";
 import { type FoundContainer, findContainers, mountsOf } from "../kubelet/pause/containers.ts";
+import { isWithin } from "../platform/is-within.ts";
 import { mountOf, mountTable } from "../platform/linux/mount-table.ts";
 import { procFile } from "../platform/process-table.ts";
 import { realPath } from "../platform/real-path.ts";

@@ -1,13 +1,15 @@
 // Maintains the symlinks in /var/log/containers. Log collectors parse the pod and container from
 // the link names (upstream's pkg/kubelet/kuberuntime/legacy.go).
+
 import { existsSync, lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readdirOrEmpty } from "../platform/files.ts";
+import { isWithin } from "../platform/is-within.ts";
 import type { Logger } from "../platform/log.ts";
 import { NAME_MAX } from "../platform/name-max.ts";
 import type { RuntimeContainer, RuntimePod } from "../pod/runtime-pod.ts";
-import { isWithin, NodePaths } from "./model/node-paths.ts";
+import { NodePaths } from "./model/node-paths.ts";
 
 const SUFFIX = ".log";
 

@@ -8,6 +8,7 @@ import type { Maglev } from "../network/maglev/maglev.ts";
 import { Nft } from "../network/nft.ts";
 import { localNetworks } from "../network/route-sets.ts";
 import { NftTable } from "../network/table.ts";
+import { sum } from "../platform/sum.ts";
 import { keepingAffinity } from "./affinity.ts";
 import { UdpChanges } from "./conntrack.ts";
 import { familySyntax, networksOf } from "./family.ts";
@@ -91,8 +92,7 @@ export class FamilyTable {
   /** Whether listing the table is slow. */
   get isLarge(): boolean {
     return (
-      this.#ports.size > MAX_LISTED_SERVICES ||
-      this.#elements.values().reduce((sum, n) => sum + n, 0) > MAX_LISTED_ELEMENTS
+      this.#ports.size > MAX_LISTED_SERVICES || sum(this.#elements.values()) > MAX_LISTED_ELEMENTS
     );
   }
   get needed(): boolean {

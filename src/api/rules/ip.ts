@@ -150,6 +150,10 @@ export const contains = (network: Network, { family, value }: Address): boolean 
   value >= network.base &&
   value < network.base + addressCount(network);
 
+/** Whether `inner` is `outer` or a part of it. */
+export const isSubnetOf = (inner: Network, outer: Network): boolean =>
+  outer.prefix <= inner.prefix && contains(outer, { family: inner.family, value: inner.base });
+
 export const overlaps = (a: Network, b: Network): boolean =>
   a.family === b.family &&
   networkOf({ family: a.family, value: a.base }, Math.min(a.prefix, b.prefix)).base ===

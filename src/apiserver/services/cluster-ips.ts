@@ -6,8 +6,8 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import {
   contains,
+  isSubnetOf,
   type Network,
-  overlaps,
   parseAddress,
   parseNetwork,
 } from "../../api/rules/ip.ts";
@@ -215,7 +215,7 @@ export class ClusterIps {
       .flatMap((cidr) => (isServing(cidr) ? cidr.spec!.cidrs! : []))
       .map(parseNetwork)
       .filter((n) => n.family === family)
-      .filter((n) => !defaults.some((o) => overlaps(o, n) && o.prefix <= n.prefix));
+      .filter((n) => !defaults.some((o) => isSubnetOf(n, o)));
     const isLeaving = this.#serviceCidrs.get(DEFAULT_CIDR)?.object.metadata.deletionTimestamp;
     return isLeaving ? [...added, ...defaults] : [...defaults, ...added];
   }

@@ -1,7 +1,8 @@
 // The BGP daemon. It connects the speaker to sockets and timers, and programs its routes into the
 // kernel.
+
 import { deepEqual } from "../../api/equal.ts";
-import { contains, type Network } from "../../api/rules/ip.ts";
+import { isSubnetOf, type Network } from "../../api/rules/ip.ts";
 import type { Component } from "../../platform/component.ts";
 import type { RouteEvents } from "../../platform/linux/route-events.ts";
 import { type Logger, logger } from "../../platform/log.ts";
@@ -171,11 +172,9 @@ export class Bgp implements Component {
   /** Advertises the local pods whose addresses are outside this node's blocks. */
   #advertisePods(kernel: Kernel): void {
     const { pools, speaker } = this.#config;
-    const isWithin = (outer: Network, { family, base, prefix }: Network) =>
-      outer.prefix <= prefix && contains(outer, { family, value: base });
     const pods = kernel
       .podRoutes(pools)
-      .filter((pod) => !speaker.routes.some(({ network }) => isWithin(network, pod)));
+      .filter((pod) => !speaker.routes.some(({ network }) => isSubnetOf(pod, network)));
     if (!deepEqual(pods, this.#pods)) this.#advertise(pods);
   }
 

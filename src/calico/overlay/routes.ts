@@ -6,8 +6,8 @@ import {
   type Family,
   formatAddress,
   formatNetwork,
+  isSubnetOf,
   type Network,
-  overlaps,
 } from "../../api/rules/ip.ts";
 import type { Vtep } from "../../network/kernel/neighbors.ts";
 import type { Route } from "../../network/kernel/routes.ts";
@@ -70,9 +70,7 @@ export function overlayRoutes({
   const found: OverlayRoutes = { routes: [], vteps: [], problems: [] };
   const vteps = new Map<string, Vtep>();
   for (const { network: subnet, host: name } of nodeNetworks) {
-    const pool = encapsulatedPools(pools).find(
-      ({ network }) => network.prefix <= subnet.prefix && overlaps(network, subnet),
-    );
+    const pool = encapsulatedPools(pools).find(({ network }) => isSubnetOf(subnet, network));
     const host = known.get(name);
     if (!pool || !host || name === self.name) continue;
     const via = formatAddress(host.address);

@@ -1,12 +1,14 @@
 // Finds the earlier version of a chart, of manifests or of a values file.
+
 import { cpSync, existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import { InputError } from "../model/manifest.ts";
 import { assumed, type Problem } from "../model/problem.ts";
 import { readMetadata } from "./chart.ts";
 import { dependenciesOf, localSourceOf } from "./dependencies.ts";
 import { entriesBelow } from "./directory.ts";
-import { isChart, isWithin, type Location } from "./files.ts";
+import { isChart, type Location } from "./files.ts";
 import type { Revision } from "./git.ts";
 import { isKustomization, pathsIn } from "./kustomization.ts";
 
@@ -38,13 +40,13 @@ export class GitBase implements Base {
   /** A link inside the repository may have led elsewhere in the revision. */
   #realPath(path: string): string {
     const link = join(realpathSync(dirname(path)), basename(path));
-    return isWithin(this.#revision.root, link) ? link : realpathSync(path);
+    return isWithin(link, this.#revision.root) ? link : realpathSync(path);
   }
 
   async findFile(given: string): Promise<string | undefined> {
     const path = this.#realPath(given);
     const copy = await this.#revision.copy(path);
-    if (copy || !isWithin(this.#revision.root, path)) return copy;
+    if (copy || !isWithin(path, this.#revision.root)) return copy;
     const former = await this.#revision.formerPath(path);
     return former && this.#revision.copy(former);
   }
@@ -107,7 +109,7 @@ export class GitBase implements Base {
 
   /** No revision has a file such as the `.env` of a secretGenerator. */
   async #borrowIgnored(original: string, copy: Location, notes: Problem[]): Promise<void> {
-    if (!isWithin(this.#revision.root, original))
+    if (!isWithin(original, this.#revision.root))
       throw new InputError(`${copy.name} is outside of the repository`);
     if ((await this.#revision.ignoredFiles(original)).length === 0) return;
     cpSync(original, copy.path, { recursive: true, dereference: true });

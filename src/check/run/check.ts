@@ -3,6 +3,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, join, relative, resolve } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import type { Acceptance } from "../judge/verdict.ts";
 import { InputError } from "../model/manifest.ts";
 import { listOf, type Problem, unchecked } from "../model/problem.ts";
@@ -16,7 +17,7 @@ import { type Base, baseAt, GitBase } from "./base.ts";
 import { type JudgedCase, runCase, UnusableDefaults } from "./case.ts";
 import { MAX_RELEASE_NAME } from "./chart.ts";
 import type { StartCluster } from "./cluster.ts";
-import { below, isChart, isWithin, type Location, locate, STDIN } from "./files.ts";
+import { below, isChart, type Location, locate, STDIN } from "./files.ts";
 import { runGeneratedCases } from "./generated.ts";
 import { Revision } from "./git.ts";
 import { type Case, InputReader, type Inputs } from "./inputs.ts";
@@ -157,7 +158,7 @@ class Check {
       throw new InputError(
         `the base of several charts must be a revision or a directory of charts, and ${opened.name} is a chart`,
       );
-    const given = this.#locations.find(({ path }) => isWithin(path, chart.path))!;
+    const given = this.#locations.find(({ path }) => isWithin(chart.path, path))!;
     return baseAt(below(opened, relative(given.path, chart.path) || basename(chart.path)));
   }
 
@@ -169,7 +170,7 @@ class Check {
     const files = await revision.changedFiles();
     for (const path of uncoveredCharts(charts, files, revision.files)) {
       const why = isChart(path) ? "is excluded or a library chart" : "has no Chart.yaml any more";
-      if (this.#locations.some((given) => isWithin(realpathSync(given.path), path)))
+      if (this.#locations.some((given) => isWithin(path, realpathSync(given.path))))
         this.#notes.push(`${relative(realpathSync(cwd), path)}, which ${why}`);
     }
     if (files.length === 0)

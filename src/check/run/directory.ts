@@ -1,18 +1,12 @@
 // Reads the manifests of a directory and its subdirectories.
+
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { deepEqual } from "../../api/equal.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { InputError, idOf, isKind, type Manifest, refOf, titleOf } from "../model/manifest.ts";
 import { type Problem, unchecked } from "../model/problem.ts";
 import { looksLikeManifests, parseFile } from "../plan/parse.ts";
-import {
-  below,
-  isChart,
-  isDirectory,
-  isWithin,
-  type Location,
-  readText,
-  repositoryOf,
-} from "./files.ts";
+import { below, isChart, isDirectory, type Location, readText, repositoryOf } from "./files.ts";
 import { isComponent, isKustomization, pathsIn } from "./kustomization.ts";
 import { buildKustomization } from "./kustomize.ts";
 import type { Workspace } from "./workspace.ts";
@@ -61,7 +55,7 @@ export async function readDirectory(
   const repository = repositoryOf(directory.path);
   const outside = entries
     .filter((entry) => kustomizations.has(entry) || MANIFEST_FILE.test(entry.path))
-    .find(({ path }) => existsSync(path) && !isWithin(repository, realpathSync(path)));
+    .find(({ path }) => existsSync(path) && !isWithin(realpathSync(path), repository));
   if (outside)
     throw new InputError(
       `${outside.name} is a link out of the repository, which Flux and Argo CD do not follow: pass its target as a PATH`,

@@ -23,9 +23,6 @@ export const isDirectory = (path: string): boolean =>
 export const isChart = (path: string): boolean =>
   existsSync(join(path, "Chart.yaml")) || /\.(tgz|tar\.gz)$/i.test(path);
 
-export const isWithin = (directory: string, path: string): boolean =>
-  path === directory || path.startsWith(directory === "/" ? directory : `${directory}/`);
-
 /** A path and its parents, up to the top of its Git repository. */
 export function ancestorsOf(path: string): string[] {
   const isTop = dirname(path) === path || existsSync(join(path, ".git"));

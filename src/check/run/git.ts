@@ -1,10 +1,11 @@
 // Reads a Git revision, without touching the working tree or the index.
+
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import type { RunOptions } from "../../platform/process.ts";
 import { InputError } from "../model/manifest.ts";
-import { isWithin } from "./files.ts";
 import type { Workspace } from "./workspace.ts";
 
 interface Entry {
@@ -153,7 +154,7 @@ export class Revision {
       const from = join(this.root, fields[i + 1]!);
       const to = join(this.root, fields[i + 2]!);
       const rest = to.slice(path.length);
-      if (isWithin(path, to) && from.endsWith(rest))
+      if (isWithin(to, path) && from.endsWith(rest))
         origins.push(from.slice(0, from.length - rest.length));
     }
     return [...Map.groupBy(origins, String).values()].sort((a, b) => b.length - a.length)[0]?.[0];
@@ -216,9 +217,9 @@ export class Revision {
   }
 
   async #copy(path: string): Promise<string | undefined> {
-    if (!isWithin(this.root, path)) return undefined;
+    if (!isWithin(path, this.root)) return undefined;
     const entries = this.#entries.filter(
-      (entry) => isWithin(path, entry.path) || isWithin(entry.path, path),
+      (entry) => isWithin(entry.path, path) || isWithin(path, entry.path),
     );
     // A link can lead anywhere.
     await this.#copyFiles(entries.some(({ mode }) => mode === LINK_MODE) ? this.#entries : entries);

@@ -1,6 +1,8 @@
 // Reads the input of one case, its base and its surroundings.
+
 import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import { BrokenInput, InputError, type Manifest } from "../model/manifest.ts";
 import type { Problem } from "../model/problem.ts";
 import type { CheckRequest } from "../model/request.ts";
@@ -14,7 +16,6 @@ import {
   ancestorsOf,
   isChart,
   isDirectory,
-  isWithin,
   type Location,
   locate,
   readText,
@@ -172,7 +173,7 @@ export class InputReader {
       const values: string[] = [];
       for (const file of head.chart.values) {
         const inChart = join(first.path, relative(locations[0]!.path, file));
-        const hasOwn = isWithin(locations[0]!.path, file) && existsSync(inChart);
+        const hasOwn = isWithin(file, locations[0]!.path) && existsSync(inChart);
         values.push(hasOwn ? inChart : ((await base.findFile(file)) ?? file));
       }
       const chart = await this.#readChart(

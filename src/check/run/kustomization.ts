@@ -1,4 +1,5 @@
 // A kustomization's files, and a copy of them that has nothing from outside of their repository.
+
 import {
   copyFileSync,
   existsSync,
@@ -14,8 +15,9 @@ import {
 import { dirname, join, relative, resolve } from "node:path";
 import { parseDocuments } from "../../api/config/documents.ts";
 import { textsAt } from "../../api/rules/references/references.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { BrokenInput } from "../model/manifest.ts";
-import { below, isDirectory, isWithin, type Location, readText } from "./files.ts";
+import { below, isDirectory, type Location, readText } from "./files.ts";
 
 /**
  * The fields that name files, as `textsAt` takes them: a dot goes one level down, also through a
@@ -84,7 +86,7 @@ export class KustomizationCopy {
   /** Copies a path and what it refers to. Returns the path of the copy. */
   add(location: Location): string {
     const path = existsSync(location.path) ? realpathSync(location.path) : undefined;
-    if (path && !isWithin(this.#boundary, path))
+    if (path && !isWithin(path, this.#boundary))
       throw new BrokenInput(`${location.name} is outside of the repository`);
     this.#copy(location.path);
     if (path && isKustomization(path) && !this.#kustomizations.has(path)) {
@@ -99,7 +101,7 @@ export class KustomizationCopy {
     this.#copied.add(path);
     const real = realpathSync(path);
     const copy = join(this.#root, path);
-    if (!isWithin(this.#boundary, real)) return;
+    if (!isWithin(real, this.#boundary)) return;
     if (realpathSync(dirname(path)) !== dirname(path)) {
       this.#copy(dirname(path));
       return;
@@ -127,9 +129,9 @@ export class KustomizationCopy {
       const moved = new Map<unknown, string>();
       for (const entry of entriesIn(kustomization)) {
         const path = resolve(directory.path, pathIn(entry));
-        if (isWithin(directory.path, path) || !existsSync(path) || isDirectory(path)) continue;
+        if (isWithin(path, directory.path) || !existsSync(path) || isDirectory(path)) continue;
         const real = realpathSync(path);
-        if (!isWithin(repository, real) || real.includes("/.git/") || !statSync(real).isFile())
+        if (!isWithin(real, repository) || real.includes("/.git/") || !statSync(real).isFile())
           continue;
         const inner = relative(directory.path, path).replaceAll("../", `${PARENT}/`);
         const copy = join(this.#root, directory.path, inner);

@@ -1,12 +1,14 @@
 // Builds a kustomization with the user's kustomize, and finds the file of each object.
+
 import { realpathSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import { BrokenInput, InputError, type Manifest } from "../model/manifest.ts";
 import { listOf, type Problem } from "../model/problem.ts";
 import { toolOf } from "../plan/gitops.ts";
 import { parseFile } from "../plan/parse.ts";
 import { redactHelm } from "../report/redact.ts";
-import { below, isWithin, type Location, readText, repositoryOf } from "./files.ts";
+import { below, type Location, readText, repositoryOf } from "./files.ts";
 import { KustomizationCopy, originalPathOf } from "./kustomization.ts";
 import type { Workspace } from "./workspace.ts";
 
@@ -80,7 +82,7 @@ async function buildCopy(
   const shim = join(realpathSync(workspace.newDirectory()), "helm");
   writeFileSync(shim, HELM_SHIM, { mode: 0o755 });
   // A base from Git is a copy already.
-  const boundary = isWithin(workspace.root, directory.path)
+  const boundary = isWithin(directory.path, workspace.root)
     ? workspace.root
     : repositoryOf(directory.path);
   const copy = new KustomizationCopy(realpathSync(workspace.newDirectory()), boundary);

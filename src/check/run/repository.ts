@@ -1,12 +1,14 @@
 // Finds the charts of a repository, and those that a change affects.
+
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import { InputError } from "../model/manifest.ts";
 
 import { readMetadata } from "./chart.ts";
 import { dependenciesOf, localSourceOf } from "./dependencies.ts";
 import { entriesBelow } from "./directory.ts";
-import { isChart, isDirectory, isWithin, type Location, readText, STDIN } from "./files.ts";
+import { isChart, isDirectory, type Location, readText, STDIN } from "./files.ts";
 import { isKustomization } from "./kustomization.ts";
 import { readCtSettings } from "./settings.ts";
 
@@ -88,7 +90,7 @@ function sourcesOf(chart: Location, found = new Set<string>()): Set<string> {
 
 export const isAffected = (input: Location, changedFiles: readonly string[]): boolean =>
   [...sourcesOf(input)].some((source) =>
-    changedFiles.some((file) => isWithin(source, file) || isWithin(file, source)),
+    changedFiles.some((file) => isWithin(file, source) || isWithin(source, file)),
   );
 
 /**
@@ -102,10 +104,10 @@ export function uncoveredCharts(
 ): string[] {
   const covered = checked.flatMap((chart) => [...sourcesOf(chart)]);
   const uncovered = changedFiles.filter(
-    (file) => !covered.some((source) => isWithin(source, file)),
+    (file) => !covered.some((source) => isWithin(file, source)),
   );
   const charts = [...oldFiles, ...changedFiles]
     .filter((file) => basename(file) === "Chart.yaml")
     .map((file) => dirname(file));
-  return [...new Set(charts)].filter((chart) => uncovered.some((file) => isWithin(chart, file)));
+  return [...new Set(charts)].filter((chart) => uncovered.some((file) => isWithin(file, chart)));
 }

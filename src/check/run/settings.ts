@@ -1,11 +1,13 @@
 // The files of a repository that configure a check: its own, and chart-testing's.
+
 import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseDocument } from "../../api/config/documents.ts";
 import { type Shape, validateShape } from "../../api/config/shape.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import type { Acceptance } from "../judge/verdict.ts";
 import { InputError } from "../model/manifest.ts";
-import { ancestorsOf, isDirectory, isWithin, readText } from "./files.ts";
+import { ancestorsOf, isDirectory, readText } from "./files.ts";
 
 const SETTINGS_FILE = ".kubun-check.yaml";
 /** ct looks in the first two, and workflows pass it a file from one of the others. */
@@ -99,7 +101,7 @@ function readsOutside(argument: string, root: string, cwd: string): boolean {
     // Helm would read escapes, lists and URLs in any other text.
     const file = /^[^=]*[^=\\]=([\w./-]+)$/.exec(assignment)?.[1];
     if (!file || file.split("/").includes("..") || !existsSync(resolve(cwd, file))) return true;
-    return !isWithin(realpathSync(root), realpathSync(resolve(cwd, file)));
+    return !isWithin(realpathSync(resolve(cwd, file)), realpathSync(root));
   });
 }
 

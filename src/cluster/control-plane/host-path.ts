@@ -1,5 +1,5 @@
 import { dirname, resolve } from "node:path";
-import { isWithin } from "../../kubelet/model/node-paths.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";

@@ -1,10 +1,11 @@
 // The volumes and images that a restored or cloned cluster still lacks.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import { localPathOf, mustHaveData, SIMULATED_VOLUMES_DIR } from "../../api/rules/local-volumes.ts";
 import { volumeMatchesNode } from "../../api/rules/volumes.ts";
-import { isWithin } from "../../kubelet/model/node-paths.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { LOCAL_PATH_ROOT } from "../../provisioner/volume-types.ts";
 import { machinePath } from "../machine/namespaces/machine-paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";

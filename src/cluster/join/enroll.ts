@@ -3,7 +3,7 @@
 
 import { mkdirSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { type Family, familyOf, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { type Family, familyOf, isSubnetOf, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { ignoreNotFound, isAlreadyExists, StatusError } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
@@ -52,7 +52,7 @@ export function networkProblem(
   const [pods, services] = [parseNetwork(podCidr), parseNetwork(serviceCidr)];
   const conflict = usedCidrs.find(({ cidr, cluster }) =>
     cluster === undefined
-      ? overlaps(cidr, pods) && cidr.prefix >= pods.prefix
+      ? isSubnetOf(cidr, pods)
       : overlaps(cidr, pods) || overlaps(cidr, services),
   );
   if (!conflict) return undefined;

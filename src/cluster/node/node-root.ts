@@ -1,12 +1,14 @@
 // The root directory of an isolated node. It is mounted only in the cluster's namespaces, so that
 // deleting the data directory never descends into a bind mount of the user's files. The node's
 // mount namespace is a slave of these mounts: it receives later ones, and its own stay in the node.
+
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { SpecError } from "../../components/model/spec-error.ts";
-import { isWithin, type NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
+import type { NodePaths, PathMapping } from "../../kubelet/model/node-paths.ts";
 import { readText } from "../../platform/files.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import {
   detachAllUnder,
   detachMount,

@@ -1,9 +1,11 @@
 // Derives the cluster's other machines from their Nodes, and the firewall openings that they need.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import {
   formatAddress,
   formatNetwork,
+  isSubnetOf,
   type Network,
   nthAddressInCidr,
   overlaps,
@@ -48,9 +50,7 @@ export function peersOf(
   const ranges = cidrsOf(cluster, "podCidr");
   const taken = self.podCidrs.map(parseNetwork);
   const isFree = (cidr: Network) =>
-    ranges
-      .map(parseNetwork)
-      .some((range) => overlaps(range, cidr) && range.prefix <= cidr.prefix) &&
+    ranges.map(parseNetwork).some((range) => isSubnetOf(cidr, range)) &&
     !taken.some((other) => overlaps(other, cidr));
   return nodes.toSorted(byAge).flatMap((node): Peer[] => {
     const { IPv4, IPv6 } = addressesOf(node);

@@ -1,10 +1,12 @@
 // What goes wrong for a node agent where nodes are not isolated. They have the machine's
 // directories then, and the kubelet translates only a few paths for each node.
+
 import { resolve } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
-import { isWithin, type NodePaths } from "../../kubelet/model/node-paths.ts";
+import type { NodePaths } from "../../kubelet/model/node-paths.ts";
 import type { PodWarning } from "../../kubelet/pod/context.ts";
+import { isWithin } from "../../platform/is-within.ts";
 
 export interface SharedHost {
   paths: NodePaths;

@@ -1,8 +1,9 @@
 // An isolated node has no node image. Its root file system is a copy-on-write view of the host's
 // system directories, plus kubun's files.
+
 import { existsSync, lstatSync, readlinkSync, renameSync, statSync, symlinkSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
-import { isWithin } from "../../kubelet/model/node-paths.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { mountOverlay, mountsUnder } from "../../platform/linux/mount.ts";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";

@@ -18,6 +18,7 @@ import {
   statefulSets,
 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { sum } from "../../platform/sum.ts";
 import {
   type Controller,
   type ControllerContext,
@@ -95,7 +96,7 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
         return error as Error;
       }
     }
-    return [...found.values()].reduce((n, r) => n + r, 0);
+    return sum(found.values());
   };
 
   const staleQueue = new WorkQueue(

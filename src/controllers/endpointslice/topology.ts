@@ -1,10 +1,12 @@
 // Hints of `service.kubernetes.io/topology-mode: Auto`: each zone gets endpoints
 // in proportion to its CPUs (k8s.io/endpointslice/topologycache).
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { toMilli } from "../../api/quantity.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { ZONE_LABEL } from "../../api/rules/well-known.ts";
+import { sum } from "../../platform/sum.ts";
 
 /** An endpoint may receive this fraction more traffic than its even share. */
 const OVERLOAD_THRESHOLD = 0.2;
@@ -133,8 +135,6 @@ function getGivingAndReceivingZones(
 /** Ties are broken by name, so that every sync gives the same result. */
 const largest = (zones: ReadonlyMap<string, number>): [zone: string, n: number] =>
   [...zones].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1))[0] ?? ["", 0];
-
-const sum = (numbers: Iterable<number>) => [...numbers].reduce((a, b) => a + b, 0);
 
 function count(zones: Iterable<string>): Map<string, number> {
   const counts = new Map<string, number>();

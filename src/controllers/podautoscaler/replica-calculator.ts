@@ -1,10 +1,12 @@
 // Calculates replica counts from metric values (k8s.io/kubernetes/pkg/controller/podautoscaler,
 // replica_calculator.go).
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { toMilli } from "../../api/quantity.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { sidecarsOf } from "../../api/rules/pods.ts";
 import { podRequests } from "../../api/rules/resources.ts";
+import { sum } from "../../platform/sum.ts";
 
 /** A pod's metric, in milli-units. Times are in milliseconds. */
 export interface Sample {
@@ -122,12 +124,6 @@ export function calculateReplicas({
     ? unchanged
     : { ...first, replicas };
 }
-
-const sum = (values: Iterable<number>): number => {
-  let total = 0;
-  for (const value of values) total += value;
-  return total;
-};
 
 /** The target is the usage per pod, in milli-units. */
 export const metricUsageRatio =

@@ -1,8 +1,15 @@
 // Decides when a ServiceCIDR is ready, and when it can be deleted
 // (k8s.io/kubernetes/pkg/controller/servicecidrs).
+
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
-import { contains, type Network, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  contains,
+  isSubnetOf,
+  type Network,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 
 export const FINALIZER = "networking.k8s.io/service-cidr-finalizer";
 /** Milliseconds for every API server to see the deletion and stop allocating from the CIDR. */
@@ -31,14 +38,12 @@ export type Action =
   | { readonly do: "wait"; readonly milliseconds: number };
 
 const networksOf = ({ spec }: Cidr): Network[] => (spec?.cidrs ?? []).map(parseNetwork);
-const within = (outer: Network, inner: Network) =>
-  outer.prefix <= inner.prefix && contains(outer, { family: inner.family, value: inner.base });
 
 /** Whether deleting the CIDR would leave an allocated address outside all ServiceCIDRs. */
 function isNeeded(cidr: Cidr, others: readonly Cidr[], addresses: Iterable<string>): boolean {
   const networks = networksOf(cidr);
   const otherNetworks = others.flatMap(networksOf);
-  if (networks.every((network) => otherNetworks.some((other) => within(other, network))))
+  if (networks.every((network) => otherNetworks.some((other) => isSubnetOf(network, other))))
     return false;
   for (const text of addresses) {
     const address = parseAddress(text);

@@ -1,8 +1,9 @@
 // The fields of a built-in pod that the original program would notice, and that do not reach the
 // component because it runs outside the container. Each becomes a warning Event. Pure.
+
 import { resolve } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
-import { isWithin } from "../../kubelet/model/node-paths.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import {
   argumentsOf,
   type BuiltInComponent,

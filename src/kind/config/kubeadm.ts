@@ -12,7 +12,7 @@ import { kubeletFlags } from "../../components/kubelet/flags.ts";
 import { mapPaths, type PathUse } from "../../components/model/paths.ts";
 import { proxyFlags } from "../../components/proxy/flags.ts";
 import { schedulerFlags } from "../../components/scheduler/flags.ts";
-import { isWithin } from "../../kubelet/model/node-paths.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { flagOf } from "../kubeadm/command-line.ts";
 import { ETCD_RESTRICTION } from "../kubeadm/documents.ts";
 import { isFileOnlyFlag } from "../kubeadm/file-only-flags.ts";

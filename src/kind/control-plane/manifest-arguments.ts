@@ -4,8 +4,8 @@
 import { join, relative, resolve } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import { readPemFile } from "../../components/model/flag-file.ts";
-import { isWithin } from "../../kubelet/model/node-paths.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { expand } from "../../pod/expand.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { kindFields } from "../kubeadm/documents.ts";

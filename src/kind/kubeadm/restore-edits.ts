@@ -1,5 +1,6 @@
 // Gives the node of a restored or cloned cluster the edits of its source: see
 // cluster/model/manifest-edits.ts.
+
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { encodeYaml } from "../../api/codec/yaml.ts";
@@ -11,8 +12,8 @@ import {
   readManifestEdits,
 } from "../../cluster/model/manifest-edits.ts";
 import { mountsOfNode } from "../../cluster/model/node-mounts.ts";
-import { isWithin } from "../../kubelet/model/node-paths.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
 import { flagOf, parseCommandLine } from "./command-line.ts";
 import type { NodeFile } from "./generated-files.ts";

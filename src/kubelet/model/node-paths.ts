@@ -1,6 +1,8 @@
 // Maps well-known host paths, such as /var/lib/kubelet, to per-node directories, because several
 // nodes may share one machine.
+
 import { join, relative, resolve } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 
 export interface PathMapping {
   /** The well-known path, as it appears in pod specs. */
@@ -8,10 +10,6 @@ export interface PathMapping {
   /** The path on the machine, without symbolic links. */
   readonly perNodePath: string;
 }
-
-/** Whether `path` is `dir` or below it. Both are absolute and normalized. */
-export const isWithin = (path: string, dir: string): boolean =>
-  path === dir || path.startsWith(dir === "/" ? dir : `${dir}/`);
 
 export class NodePaths {
   readonly #mappings: readonly PathMapping[];

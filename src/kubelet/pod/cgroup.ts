@@ -13,6 +13,7 @@ import {
   releaseCgroup,
 } from "../../platform/linux/cgroup-limits.ts";
 import type { Logger } from "../../platform/log.ts";
+import { sum } from "../../platform/sum.ts";
 import { type HugePages, hugePageLimits } from "../../pod/huge-pages.ts";
 import { cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, podTotals } from "../../pod/resources.ts";
 import {
@@ -150,9 +151,7 @@ class ManagedPodCgroups {
 
   #updateBurstableShares(): Promise<void> {
     this.#sharesUpdates = this.#sharesUpdates.then(async () => {
-      const shares = cpuShares(
-        [...this.#burstable.values()].reduce((sum, request) => sum + request, 0),
-      );
+      const shares = cpuShares(sum(this.#burstable.values()));
       if (shares === this.#burstableShares) return;
       this.#burstableShares = shares;
       await this.#set(qosCgroup(this.#layout, "Burstable"), () => ({ cpuShares: shares }));

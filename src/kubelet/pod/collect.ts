@@ -1,10 +1,11 @@
 // Garbage collection of dead containers, with their logs, and of old sandboxes.
+
 import { rm } from "node:fs/promises";
 import { basename, dirname } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import { scanDirectory } from "../../platform/scan.ts";
 import { isLive, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { formatRpcError, isRpcNotFound } from "../cri/client.ts";
-import { isWithin } from "../model/node-paths.ts";
 import type { PodContext } from "./context.ts";
 
 /**

@@ -3,8 +3,9 @@
 
 import { lstatSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
-import { isWithin, type NodePaths } from "../model/node-paths.ts";
+import type { NodePaths } from "../model/node-paths.ts";
 import type { MountConfig } from "../model/runtime-config.ts";
 import type { MountPaths } from "./mount-points.ts";
 

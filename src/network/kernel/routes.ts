@@ -1,8 +1,8 @@
 // Computes the `ip route` commands that reconcile the kernel's routes to other hosts' pod subnets.
 import {
-  contains,
   formatAddress,
   formatNetwork,
+  isSubnetOf,
   type Network,
   networkOf,
   parseAddress,
@@ -66,9 +66,7 @@ export interface RouteScope {
 }
 
 export const isInside = (subnet: Network, networks: readonly Network[]): boolean =>
-  networks.some(
-    (n) => n.prefix <= subnet.prefix && contains(n, { family: subnet.family, value: subnet.base }),
-  );
+  networks.some((network) => isSubnetOf(subnet, network));
 
 /** Returns the `ip` commands that turn `found` into `desired`. */
 export function routeChanges(

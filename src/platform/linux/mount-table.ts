@@ -1,5 +1,7 @@
 // Parses /proc/self/mountinfo (proc(5)).
+
 import { readFileSync } from "node:fs";
+import { isWithin } from "../is-within.ts";
 
 /** Decodes the octal escapes in a mountinfo field. */
 export const unescapeMountField = (field: string): string =>
@@ -59,9 +61,7 @@ export function mountOf(
   path: string,
   table: readonly MountInfo[] = mountTable(),
 ): MountInfo | undefined {
-  const ancestors = table.filter(
-    ({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`),
-  );
+  const ancestors = table.filter(({ mountPoint: p }) => p === "/" || isWithin(path, p));
   // A later mount on the same mount point hides earlier ones.
   return ancestors.reduce<MountInfo | undefined>(
     (found, m) => (m.mountPoint.length >= (found?.mountPoint.length ?? 0) ? m : found),

@@ -1,6 +1,8 @@
 // Reads a base image's files from unpacked layers or from layer tars.
+
 import { createReadStream, readFileSync } from "node:fs";
 import { posix } from "node:path";
+import { isWithin } from "../../platform/is-within.ts";
 import { bytesOf, resolveSymlinks } from "../images/bytes.ts";
 import { decompressed } from "../images/compression.ts";
 import { linkTarget, MergedLayers } from "../images/merged-layers.ts";
@@ -120,8 +122,7 @@ class PackedLayer {
     if (before && !(before.type === "directory" && info.type === "directory")) {
       this.#files.delete(path);
       for (const own of [this.#files, this.#removed, this.#opaque])
-        for (const other of own.keys())
-          if (other === path || other.startsWith(`${path}/`)) own.delete(other);
+        for (const other of own.keys()) if (isWithin(other, path)) own.delete(other);
     }
     if (this.#removed.delete(path) && info.type === "directory") this.#opaque.add(path);
     this.#files.set(path, info);

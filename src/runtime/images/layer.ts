@@ -1,6 +1,7 @@
 // Unpacks a layer's tar into a directory for overlayfs: whiteouts become 0:0
 // character devices and opaque directories an attribute
 // (image-spec layer.md; kernel Documentation/filesystems/overlayfs.rst).
+
 import {
   chmodSync,
   closeSync,
@@ -28,6 +29,7 @@ import {
   setOpenFileTimes,
   setXattr,
 } from "../../platform/ffi.ts";
+import { isWithin } from "../../platform/is-within.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { bytesOf, quoted, resolveSymlinks, toByteString } from "./bytes.ts";
 import {
@@ -192,7 +194,7 @@ class LayerWriter {
       this.#resolvedDirs.clear();
       // A symbolic link in the directory's place could redirect the time updates outside the root.
       for (const directory of this.#dirTimes.keys())
-        if (`${directory}/`.startsWith(`${path}/`)) this.#dirTimes.delete(directory);
+        if (isWithin(directory, path)) this.#dirTimes.delete(directory);
     }
     switch (entry.type) {
       case "directory":

@@ -21,6 +21,7 @@ import { errorCode } from "../../platform/errors.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { scanDirectorySync } from "../../platform/scan.ts";
+import { sum } from "../../platform/sum.ts";
 import {
   type Replacement,
   type SizedReplacement,
@@ -434,8 +435,7 @@ export class ImageStore {
     }
     const nestedManifests = [...new Set([...(before?.nestedManifests ?? []), ...nested])];
     const sizes = layers.map((layer) => this.#layers.describe(layer).size);
-    const size =
-      configBytes.length + (deferredSize ?? sizes.reduce((sum, bytes) => sum + bytes, 0));
+    const size = configBytes.length + (deferredSize ?? sum(sizes));
     const record: ImageRecord = {
       id,
       tags: [...new Set([...(before?.tags ?? []), ...tags])],

@@ -8,6 +8,7 @@ import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { errorMessage } from "../../platform/errors.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { sum } from "../../platform/sum.ts";
 import { temporaryDirectory } from "../../platform/temporary-directory.ts";
 import type { ExportedImage } from "../build/archive.ts";
 import { filesOfTars } from "../build/base-files.ts";
@@ -52,7 +53,7 @@ export async function exclusiveSize(
   if (own.size === 0) return 0;
   const table = await runCtr(socket, "snapshots", "usage", "-b", ...own);
   const sizes = Array.from(table.matchAll(/^sha256:\w+ +(\d+)/gm), ([, size]) => Number(size));
-  return sizes.reduce((sum, size) => sum + size, 0);
+  return sum(sizes);
 }
 
 /** Implements image import, export and base image lookup by running `ctr`. */

@@ -1,6 +1,6 @@
 import type * as networking from "../../gen/networking/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { contains, type Network, parseNetwork } from "../../rules/ip.ts";
+import { isSubnetOf, type Network, parseNetwork } from "../../rules/ip.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { isCIDR, validateCIDR } from "../../validation/addresses.ts";
 import { validatePortNumOrName } from "../../validation/container.ts";
@@ -27,8 +27,8 @@ const cidrsOf = (spec: Spec) =>
     ipBlock ? [ipBlock.cidr, ...(ipBlock.except ?? [])] : [],
   ).flat();
 
-const isWithin = (inner: Network, outer: Network) =>
-  contains(outer, { family: inner.family, value: inner.base }) && inner.prefix > outer.prefix;
+const isStrictSubnetOf = (inner: Network, outer: Network) =>
+  isSubnetOf(inner, outer) && inner.prefix > outer.prefix;
 
 /** @param storedCidrs the stored policy's CIDRs, which are not validated again */
 function validateIpBlock(
@@ -46,7 +46,7 @@ function validateIpBlock(
   except.forEach((text, i) => {
     const at = `${field}.except[${i}]`;
     check(text, at);
-    if (isCIDR(text) && !isWithin(parseNetwork(text), parseNetwork(cidr)))
+    if (isCIDR(text) && !isStrictSubnetOf(parseNetwork(text), parseNetwork(cidr)))
       errors.invalid(at, text, "must be a strict subset of `cidr`");
   });
 }

@@ -1,6 +1,7 @@
 // Evaluates BGPFilter rules. The first matching rule that accepts or rejects decides.
+
 import { deepEqual } from "../../../api/equal.ts";
-import { contains, type Network } from "../../../api/rules/ip.ts";
+import { isSubnetOf, type Network } from "../../../api/rules/ip.ts";
 import { type Attributes, prependAsPath, Segment } from "../model/attributes.ts";
 import { localPrefOf, priorityOf } from "../model/priority.ts";
 
@@ -68,10 +69,7 @@ function isInNetwork(
   { range, operator, lengths: [min, max] }: NonNullable<Rule["network"]>,
 ): boolean {
   const isLengthInRange = network.prefix >= min && network.prefix <= max;
-  const isWithin =
-    isLengthInRange &&
-    network.prefix >= range.prefix &&
-    contains(range, { family: network.family, value: network.base });
+  const isWithin = isLengthInRange && isSubnetOf(network, range);
   const isEqual =
     network.prefix === range.prefix &&
     network.base === range.base &&

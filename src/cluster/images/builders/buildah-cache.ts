@@ -1,5 +1,7 @@
 // Chooses what leaves Buildah's cache when it has grown too large. Pure.
+
 import { GIB } from "../../../platform/byte-size.ts";
+import { sum } from "../../../platform/sum.ts";
 
 export const MAX_CACHE_SIZE = 5 * GIB;
 
@@ -27,7 +29,7 @@ export function cacheSize(layers: readonly StoredLayer[], driver: Driver): numbe
   // A parent is listed before its children.
   for (const { id, parent = "", "diff-size": size = 0 } of layers)
     sizes.set(id, size + (driver === "vfs" ? (sizes.get(parent) ?? 0) : 0));
-  return sizes.values().reduce((sum, size) => sum + size, 0);
+  return sum(sizes.values());
 }
 
 /**

@@ -12,6 +12,7 @@ import type {
   NodeStatus,
 } from "../../../cluster/processes/status-socket.ts";
 import { rowTitle } from "../../../components/model/component-names.ts";
+import { sum } from "../../../platform/sum.ts";
 import { formatColumns } from "../../../platform/text-table.ts";
 import { consoleLine } from "../../model/console-line.ts";
 import { tableColumns } from "../../model/table-columns.ts";
@@ -23,8 +24,6 @@ import type { ApiStatus } from "./through-api.ts";
  */
 const MAX_UNGROUPED = 3;
 const MAX_NODE_ROWS = 5;
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
 /** Errors come first. */
 export function renderProblems(problems: readonly Problem[]): string {
