@@ -21,6 +21,7 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/client/kubeconfig-connection.ts": "read a kubeconfig",
   "src/client/kubeconfig.ts": "read a kubeconfig",
   "src/client/operator/health.ts": "listen on a port",
+  "src/client/operator/webhook-server.ts": "listen on a port",
   "src/cluster/spec/port-arguments.ts": APPLY_ARGUMENTS,
   "src/components/apiserver/configure.ts": APPLY_ARGUMENTS,
   "src/components/controller-manager/flags.ts": APPLY_ARGUMENTS,

@@ -82,6 +82,7 @@ export function createServerComponents(
   const gates = gatesOf(options);
   const resources = new ResourceTable(storages, strategies, gates, options.runtimeConfig);
   resources.settings = options;
+  resources.localWebhooks = options.testing?.localWebhooks;
   resources.isOffline = options.isOffline === true;
   const readsAccounts = gates.enabled("KubeletServiceAccountTokenForCredentialProviders");
   const rbac = new RbacAuthorizer(rbacSource(resources));

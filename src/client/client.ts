@@ -15,6 +15,7 @@ import {
 import { CheckedResource, checkName } from "./checked-resource.ts";
 import { ClientEnvironment } from "./environment.ts";
 import type { Selection } from "./informer.ts";
+import type { Installation } from "./installation.ts";
 import { type ConnectOptions, openConnection } from "./kubeconfig-connection.ts";
 import { clusterLimits, connectionOptions, writeLimits } from "./limits.ts";
 import type { KindOrCollection, ObjectOf, PartialObject, Stored } from "./object-types.ts";
@@ -139,6 +140,8 @@ export class Client implements Disposable {
   readonly dependents = new Map<Lister<KubeObject>, Collection>();
   /** @internal */
   podAccess: PodAccess | undefined;
+  /** @internal */
+  installation: Installation | undefined;
   readonly #handovers = new Handovers();
   readonly #close: () => void;
 
@@ -192,6 +195,7 @@ export class Client implements Disposable {
     const client = new Client(this.transport, name, this.namespace);
     client.environment = this.environment;
     client.podAccess = this.podAccess;
+    client.installation = this.installation;
     client.fieldManager = name;
     return client;
   }

@@ -26,8 +26,29 @@ export interface StandardSchema<Output> {
   };
 }
 
+/** The result of a conversion. It can omit a status that the other version's type accepts. */
+export type Converted<Spec, Status, FromStatus> = { spec: Spec } & (FromStatus extends Status
+  ? { status?: Status | undefined }
+  : { status: Status | undefined });
+
+/** The version before a `customResource`, and the conversions between the two. */
+export interface PreviousVersion<Spec, Status, OldSpec, OldStatus> {
+  /** Its definition, which can have a `previous` too. */
+  of: CustomResource<CustomObject<OldSpec, OldStatus>>;
+  up(
+    old: CustomObject<NoInfer<OldSpec>, NoInfer<OldStatus>>,
+  ): NoInfer<Converted<Spec, Status, OldStatus>>;
+  down(
+    object: CustomObject<NoInfer<Spec>, NoInfer<Status>>,
+  ): NoInfer<Converted<OldSpec, OldStatus, Status>>;
+  /** Whether clients can still use it. Default true. */
+  served?: boolean;
+  /** Whether objects are still stored as before, so that the upgrade can be undone. Default false. */
+  storage?: boolean;
+}
+
 /** The argument of `customResource`. Except for the schemas, the names are those of a CRD. */
-export interface CustomResourceOptions<Spec, Status> {
+export interface CustomResourceOptions<Spec, Status, OldSpec = unknown, OldStatus = unknown> {
   group: string;
   version: string;
   kind: string;
@@ -41,6 +62,7 @@ export interface CustomResourceOptions<Spec, Status> {
   categories?: string[];
   additionalPrinterColumns?: CustomResourceColumnDefinition[];
   scale?: CustomResourceSubresourceScale;
+  previous?: PreviousVersion<Spec, Status, OldSpec, OldStatus>;
 }
 
 /** An object of a `customResource`. */
@@ -53,6 +75,30 @@ export interface CustomObject<Spec, Status> extends KubeObject {
 export interface CustomResource<T> extends Collection<T> {
   readonly crd: CustomResourceDefinition;
 }
+
+/** @internal */
+export type Convert = (object: KubeObject) => { spec: unknown; status?: object | undefined };
+
+/**
+ * One version of a `customResource`. All but the newest convert to and from the next.
+ * @internal
+ */
+export interface Version {
+  readonly name: string;
+  readonly schema: JSONSchemaProps;
+  readonly up?: Convert;
+  readonly down?: Convert;
+}
+
+/** By CRD, which a copy of the collection still has. */
+const versionsByCrd = new WeakMap<object, readonly Version[]>();
+
+/**
+ * The versions of a `customResource`, newest first. Other collections have none.
+ * @internal
+ */
+export const versionsOf = (of: Collection): readonly Version[] =>
+  versionsByCrd.get(Reflect.get(of, "crd")) ?? [];
 
 const rules: OptionRules<CustomResourceOptions<unknown, unknown>> = {
   types: {
@@ -67,6 +113,7 @@ const rules: OptionRules<CustomResourceOptions<unknown, unknown>> = {
     categories: "array",
     additionalPrinterColumns: "array",
     scale: "object",
+    previous: "object",
   },
   isClosed: true,
 };
@@ -111,7 +158,7 @@ function objectSchema(field: string, schema: StandardSchema<unknown>): JSONSchem
     throw new TypeError(
       `customResource: ${field} must implement Standard JSON Schema, as z.object(…) does from Zod 4.2 on; Valibot needs toStandardJsonSchema(…)`,
     );
-  const libraryOptions = libraryOptionsOf(Reflect.get(schema["~standard"], "vendor"));
+  const libraryOptions = libraryOptionsOf(schema);
   const options = { target: "draft-2020-12", libraryOptions } as const;
   let input: JsonSchema;
   let output: JsonSchema;
@@ -128,7 +175,9 @@ function objectSchema(field: string, schema: StandardSchema<unknown>): JSONSchem
   return converted;
 }
 
-function rootSchema(options: CustomResourceOptions<unknown, unknown>): JSONSchemaProps {
+function rootSchema(
+  options: Pick<CustomResourceOptions<unknown, unknown>, "spec" | "status">,
+): JSONSchemaProps {
   const spec = objectSchema("spec", options.spec);
   const status: JSONSchemaProps = options.status
     ? objectSchema("status", options.status)
@@ -139,13 +188,55 @@ function rootSchema(options: CustomResourceOptions<unknown, unknown>): JSONSchem
   return { type: "object", required: ["spec"], properties: { spec, status } };
 }
 
+/** Adds the versions of `previous` to a CRD, and returns them. */
+function addPrevious(
+  { spec }: CustomResourceDefinition,
+  previous: PreviousVersion<unknown, unknown, unknown, unknown>,
+): Version[] {
+  checkOptions("customResource: previous", previous, {
+    types: {
+      of: "object",
+      up: "function",
+      down: "function",
+      served: "boolean",
+      storage: "boolean",
+    },
+    isClosed: true,
+  });
+  const { of, up, down, served = true, storage = false } = previous;
+  const [newest, ...older] = versionsOf(of ?? {});
+  if (!newest) throw new TypeError("customResource: previous.of must be a customResource");
+  checkArgument("customResource", "previous.up", up, "function");
+  checkArgument("customResource", "previous.down", down, "function");
+  const before = of.crd.spec;
+  const identityOf = ({ group, scope, names }: typeof spec): string =>
+    [group, scope, names.kind, names.plural].join();
+  const own = spec.versions[0]!;
+  if (identityOf(before) !== identityOf(spec) || before.versions.some((v) => v.name === own.name))
+    throw new TypeError(
+      "customResource: previous.of needs the same group, kind, plural and scope, and another version",
+    );
+  own.storage = !storage;
+  for (const version of before.versions)
+    spec.versions.push({
+      ...version,
+      served: served && version.served,
+      storage: storage && version.storage,
+    });
+  // Without a webhook, the API server would only change the apiVersion, and drop fields.
+  const service = { namespace: "default", name: "install-this-crd-with-manifests-of" };
+  const webhook = { conversionReviewVersions: ["v1"], clientConfig: { service } };
+  spec.conversion = { strategy: "Webhook", webhook };
+  return [{ ...newest, up: up as Convert, down: down as Convert }, ...older];
+}
+
 /**
  * Defines a custom resource. Pass the result wherever a kind is expected, and apply its `crd`.
  * `ObjectOf<typeof result>` is the type of its objects.
  * @throws TypeError for a schema that a CRD cannot express
  */
-export function customResource<Spec, Status = unknown>(
-  options: CustomResourceOptions<Spec, Status>,
+export function customResource<Spec, Status = unknown, OldSpec = unknown, OldStatus = unknown>(
+  options: CustomResourceOptions<Spec, Status, OldSpec, OldStatus>,
 ): CustomResource<CustomObject<Spec, Status>> {
   checkOptions("customResource", options, rules);
   for (const name of ["group", "version", "kind", "plural"] as const)
@@ -153,6 +244,7 @@ export function customResource<Spec, Status = unknown>(
   const { group, version, kind, plural, scope = "Namespaced", shortNames, categories } = options;
   if (scope !== "Namespaced" && scope !== "Cluster")
     throw new TypeError(`customResource: scope must be "Namespaced" or "Cluster": got ${scope}`);
+  const schema = rootSchema(options);
   const crd: CustomResourceDefinition = {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
@@ -168,11 +260,16 @@ export function customResource<Spec, Status = unknown>(
           storage: true,
           subresources: { status: {}, scale: options.scale },
           additionalPrinterColumns: options.additionalPrinterColumns,
-          schema: { openAPIV3Schema: rootSchema(options) },
+          schema: { openAPIV3Schema: schema },
         },
       ],
     },
   };
+  const { previous } = options as CustomResourceOptions<unknown, unknown>;
+  versionsByCrd.set(crd, [
+    { name: version, schema },
+    ...(previous ? addPrevious(crd, previous) : []),
+  ]);
   specSchemas.set(crd, options.spec);
   return { ...collection<CustomObject<Spec, Status>>(group, version, plural, kind, scope), crd };
 }

@@ -29,6 +29,8 @@ export interface LeaderElectionOptions extends Partial<Settings<typeof electionO
    * renewed, it is stopped and the Lease is released.
    */
   work?: Pick<Component, "apiProblem" | "stop">;
+  /** Whether no other candidate runs on this clock, which may then skip the renewals. */
+  isOnlyCandidate?(): boolean;
   clock?: Clock;
   log?: Logger;
 }
@@ -142,15 +144,18 @@ export class LeaderElector {
     const deadlineAfter = (sentAt: number) =>
       Math.min(elapsed() + this.#renewDeadline, sentAt + this.#leaseDuration);
     let deadline = deadlineAfter(elapsed());
+    let isRenewed = true;
+    const isIdle = () => isRenewed && this.#options.isOnlyCandidate?.() === true;
     while (!signal.aborted) {
       const due = elapsed() + this.#retryPeriod;
-      await wait(this.#clock, this.#retryPeriod, signal);
+      await wait(this.#clock, this.#retryPeriod, signal, { isIdle });
       if (signal.aborted) break;
       const sentAt = elapsed();
       // After a stall, allow one more attempt. If another candidate has taken over, it fails with a
       // conflict.
       if (sentAt - due > STALL_THRESHOLD) deadline = Math.max(deadline, sentAt + this.#retryPeriod);
-      if (await this.#tryUntil(deadline)) {
+      isRenewed = await this.#tryUntil(deadline);
+      if (isRenewed) {
         deadline = deadlineAfter(sentAt);
         if (await this.#stopIfStalled()) break;
         continue;

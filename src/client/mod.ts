@@ -11,6 +11,7 @@ export {
   StatusError,
 } from "../api/status.ts";
 export type * from "./api-types.ts";
+export { builtinSchema } from "./builtin-schema.ts";
 export { applyManifests, type ManifestOptions } from "./checked-manifests.ts";
 export type { CheckedResource as Resource, Subresource } from "./checked-resource.ts";
 export { waitFor, waitForDeletion } from "./checked-waits.ts";
@@ -21,6 +22,7 @@ export {
   type CustomResource,
   type CustomResourceOptions,
   customResource,
+  type PreviousVersion,
 } from "./custom-resource.ts";
 export type { EventType } from "./events.ts";
 export { type Handler, Informer, InformerFactory, type Selection } from "./informer.ts";
@@ -32,8 +34,29 @@ export type {
   PartialObject,
   Stored,
 } from "./object-types.ts";
-export type { CacheLimits, Operator, Tools, Watched } from "./operator/definition.ts";
+export type {
+  AdmissionTools,
+  CacheLimits,
+  Operator,
+  Permission,
+  Tools,
+  Watched,
+} from "./operator/definition.ts";
+export {
+  manifestsOf,
+  type OperatorManifestOptions,
+  type OperatorManifests,
+} from "./operator/manifests.ts";
 export { operate } from "./operator/operate.ts";
+export {
+  type Counter,
+  counter,
+  type Gauge,
+  gauge,
+  type Histogram,
+  histogram,
+  type Metric,
+} from "./operator/own-metrics.ts";
 export type { PortForward } from "./pod-access.ts";
 export {
   type ExecOptions,

@@ -18,6 +18,8 @@ interface PendingTimer {
   readonly run: () => void;
   readonly isDeadline: boolean;
   readonly loop: Loop | undefined;
+  /** Only for a timer that was set during the running advance, so that each check runs once. */
+  isIdle: (() => boolean) | undefined;
   timer?: Timer;
 }
 
@@ -43,6 +45,8 @@ export class OffsetClock implements Clock {
   readonly #pendingIo: () => Promise<unknown> | undefined;
   #busyTurns = 0;
   #isAdvancing = false;
+  /** Whether a timer has run since the clock last waited for the work to settle. */
+  #hasFired = false;
   /** How often advances have run each loop's timers. */
   readonly #rounds = new WeakMap<Loop, number>();
   readonly #slowedLoops = new Set<string>();
@@ -97,6 +101,7 @@ export class OffsetClock implements Clock {
       run,
       isDeadline: options?.isDeadline === true,
       loop: options?.loop,
+      isIdle: this.#isAdvancing ? options?.isIdle : undefined,
     };
     this.#arm(pending, ms);
     this.#pendingTimers.add(pending);
@@ -117,7 +122,9 @@ export class OffsetClock implements Clock {
 
   #fire(pending: PendingTimer): void {
     pending.timer?.cancel();
-    if (this.#pendingTimers.delete(pending)) pending.run();
+    if (!this.#pendingTimers.delete(pending)) return;
+    this.#hasFired = true;
+    pending.run();
   }
 
   /**
@@ -143,7 +150,10 @@ export class OffsetClock implements Clock {
     } finally {
       this.#isAdvancing = false;
       // Reschedule the remaining timers for the new offset.
-      for (const pending of this.#pendingTimers) this.#arm(pending, pending.due - this.elapsed());
+      for (const pending of this.#pendingTimers) {
+        pending.isIdle = undefined;
+        this.#arm(pending, pending.due - this.elapsed());
+      }
     }
   }
 
@@ -152,9 +162,11 @@ export class OffsetClock implements Clock {
     const end = this.elapsed() + ms;
     for (;;) {
       if (signal?.aborted) return;
-      const next = this.#next((pending) => this.#dueInAdvance(pending));
-      if (!next || this.#dueInAdvance(next) > end) break;
-      this.#offset += Math.max(0, this.#dueInAdvance(next) - this.elapsed());
+      // Real time runs a skipped timer too, and the clock must not jump past its requests.
+      if (this.#hasFired) await this.#settle();
+      const next = this.#next((pending) => this.#dueInAdvance(pending, end));
+      if (!next || this.#dueInAdvance(next, end) > end) break;
+      this.#offset += Math.max(0, this.#dueInAdvance(next, end) - this.elapsed());
       if (next.loop) this.#countRound(next.loop);
       this.#fire(next);
       await this.#settle();
@@ -164,7 +176,8 @@ export class OffsetClock implements Clock {
       if (loop && due < end) this.#slowedLoops.add(loop.name);
   }
 
-  #dueInAdvance({ due, loop }: PendingTimer): number {
+  #dueInAdvance({ due, loop, isIdle }: PendingTimer, end: number): number {
+    if (due < end && isIdle?.()) return end;
     return loop ? due + backoffDelay(loopBackoff, this.#rounds.get(loop) ?? 0) : due;
   }
 
@@ -177,6 +190,7 @@ export class OffsetClock implements Clock {
   }
 
   async #settle(): Promise<void> {
+    this.#hasFired = false;
     for (let round = 0; round < MAX_ROUNDS; round++) {
       await this.#awaitQuietTurns();
       const pendingIo = this.#pendingIo();

@@ -3,7 +3,10 @@
 import type { JsonSchema } from "./schema-values.ts";
 
 interface ZodNode {
-  _zod: { def: { pattern?: unknown; checks?: readonly ZodNode[] } };
+  _zod: {
+    version: { major: number; minor: number };
+    def: { type: string; pattern?: unknown; checks?: readonly ZodNode[] };
+  };
 }
 
 /** Go writes the flags of a regular expression before it. */
@@ -34,8 +37,24 @@ function describeLocalTime({ valibotAction, jsonSchema }: ValibotStep): JsonSche
   return { pattern: valibotAction.requirement?.source, ...rest };
 }
 
-export function libraryOptionsOf(vendor: unknown): Record<string, unknown> | undefined {
-  if (vendor === "zod") return { override: addFlags };
+/** Marks a `z.custom`, which needs a schema in its metadata. */
+export const CUSTOM_TYPE = "z.custom";
+
+const allowCustom = ({ zodSchema }: { zodSchema: ZodNode }): JsonSchema | "throw" =>
+  zodSchema._zod.def.type === "custom" ? { $comment: CUSTOM_TYPE } : "throw";
+
+export function libraryOptionsOf(schema: {
+  "~standard": object;
+}): Record<string, unknown> | undefined {
+  const vendor: unknown = Reflect.get(schema["~standard"], "vendor");
+  if (vendor === "zod") {
+    // An earlier Zod would take a function to mean that every type is allowed.
+    const { major = 0, minor = 0 } = (schema as Partial<ZodNode>)._zod?.version ?? {};
+    return {
+      override: addFlags,
+      ...((major > 4 || minor >= 6) && { unrepresentable: allowCustom }),
+    };
+  }
   if (vendor === "valibot")
     return { overrideSchema: keepUnknownFields, overrideAction: describeLocalTime };
   return undefined;

@@ -1,6 +1,7 @@
 // Converts JSON Schema (draft 2020-12) to the structural schema of a CRD. What Kubernetes cannot
 // check is an error, because the TypeScript type would promise it.
 import { isObject } from "../api/equal.ts";
+import { CUSTOM_TYPE } from "./schema-libraries.ts";
 import {
   goPattern,
   type JsonSchema,
@@ -136,6 +137,8 @@ function convertKeyword(keyword: string, schema: JsonSchema, place: Place): Json
 
 function convert(schema: JsonSchema, place: Place): JsonSchema {
   if (schema.$ref) return inlined(schema, place);
+  if (schema.$comment === CUSTOM_TYPE && !(schema.type || schema.anyOf || schema[PRESERVE]))
+    throw unsupported(place, "a custom type without a schema, such as .meta(builtinSchema(…))");
   if (Array.isArray(schema.type))
     return union(
       schema.type.map((type) => ({ ...schema, type })),

@@ -120,6 +120,8 @@ export interface QueueOptions {
    * Whether delayed keys are only periodic checks, for which a cluster that sleeps need not wake.
    */
   isPeriodic?: boolean;
+  /** Whether the delayed keys would find nothing to do, so that a test clock can skip them. */
+  isIdle?: () => boolean;
   loops?: LoopOptions;
   /** Whether an error is routine, and logged only if it persists. Default `isStaleWrite`. */
   isRace?(error: unknown): boolean;
@@ -149,6 +151,7 @@ export class WorkQueue {
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
   readonly #isPeriodic: boolean;
+  readonly #isIdle: (() => boolean) | undefined;
   readonly #isRace: (error: unknown) => boolean;
   /**
    * The keys that need processing: queued keys, and keys that were added again while they were
@@ -184,6 +187,7 @@ export class WorkQueue {
     this.#metrics = options.metrics ?? {};
     this.#log = options.log ?? logger(name);
     this.#isPeriodic = options.isPeriodic ?? false;
+    this.#isIdle = options.isIdle;
     this.#isRace = options.isRace ?? isStaleWrite;
     this.#slicer = timeSlicerOf(this.#clock);
     this.#loops = options.loops ?? controllerLoops;
@@ -238,6 +242,7 @@ export class WorkQueue {
     };
     const timer = this.#clock.after(due - this.#clock.elapsed(), add, {
       isDeadline: !this.#isPeriodic && cause !== "retry",
+      isIdle: this.#isIdle,
     });
     this.#delayed.set(key, { due, timer, cause });
   }

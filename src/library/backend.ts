@@ -1,5 +1,6 @@
 // What `Cluster` needs from a running control plane, in this process or in a child process.
 // Options, arguments and results may cross a process boundary, so they are JSON values.
+import type { LocalWebhook } from "../apiserver/model/local-webhooks.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { OnWarning } from "../client/server-warnings.ts";
@@ -49,6 +50,8 @@ export interface BaseBackend<Clone = unknown> {
   onWarning?: OnWarning;
   /** Returns a transport that is authenticated as the given user and groups. */
   transport(user: string, ...groups: string[]): ApiTransport;
+  /** Answers the calls of the webhooks of a Service, given as NAMESPACE/NAME, from now on. */
+  serveWebhooks(service: string, answer: LocalWebhook): Promise<void>;
   addFault(rule: FaultRule): Promise<InjectedFault>;
   listFaults(): Promise<InjectedFault[]>;
   removeFault(id: number): Promise<void>;

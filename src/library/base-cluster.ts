@@ -10,6 +10,7 @@ import { Client, collectionOf } from "../client/client.ts";
 import { ClientEnvironment } from "../client/environment.ts";
 import type { Manifests } from "../client/manifests.ts";
 import { warnOfMistakenName } from "../client/mistaken-name.ts";
+import type { OperatorManifests } from "../client/mod.ts";
 import type { KindOrCollection, ObjectOf, Stored } from "../client/object-types.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { Collection } from "../client/resources.ts";
@@ -24,6 +25,7 @@ import {
 import { waitAtMost } from "../platform/time/wait.ts";
 import type { BaseBackend } from "./backend.ts";
 import { type Fault, type FaultRules, Faults, faultRules } from "./faults.ts";
+import { install } from "./install.ts";
 import { withSerializableIntegers } from "./serializable.ts";
 
 /** Milliseconds that a stopping cluster waits for its operators to release their Leases. */
@@ -63,13 +65,34 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
     return this.backend.clone();
   }
 
-  /** A client that acts as the given user, for testing RBAC permissions. */
+  /**
+   * A client that acts as the given user, for testing RBAC permissions. That of a ServiceAccount has
+   * its namespace and groups, as in a pod.
+   */
   clientOf(user: string, ...groups: string[]): Client {
     checkArgument("clientOf", "user", user, "string");
     for (const group of groups) checkArgument("clientOf", "each group", group, "string");
-    const transport = withSerializableIntegers(this.backend.transport(user, ...groups));
-    const client = new Client(this.#faults.wrap(transport), FIELD_MANAGER);
+    const namespace = /^system:serviceaccount:([^:]+):[^:]+$/.exec(user)?.[1];
+    const ofAccount = namespace
+      ? ["system:serviceaccounts", `system:serviceaccounts:${namespace}`]
+      : [];
+    const direct = this.backend.transport(user, ...new Set([...groups, ...ofAccount]));
+    const transport = this.#faults.wrap(withSerializableIntegers(direct));
+    const client = new Client(transport, FIELD_MANAGER, namespace);
     client.environment = this.#environment;
+    return client;
+  }
+
+  /**
+   * Applies the result of `manifestsOf`, except for its Deployment, and returns a client with the
+   * identity of the operator's pod. With that client, `operate` answers the webhooks, and rejects if
+   * a reconcile lacks a permission.
+   */
+  async install(manifests: OperatorManifests): Promise<Client> {
+    const installation = await install(this.client, this.backend, manifests);
+    const { name, namespace } = installation;
+    const client = this.clientOf(`system:serviceaccount:${namespace}:${name}`).named(name);
+    client.installation = installation;
     return client;
   }
 

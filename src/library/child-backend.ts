@@ -2,6 +2,7 @@
 // All clusters of a program share one child, so only the first one waits for it to load.
 
 import { resolve } from "node:path";
+import type { LocalWebhook } from "../apiserver/model/local-webhooks.ts";
 import type { CheckReport } from "../check/model/report.ts";
 import type { CheckRequest } from "../check/model/request.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
@@ -9,7 +10,7 @@ import { OffsetClock } from "../client/offset-clock.ts";
 import type { ApiTransport, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { Connection } from "./child-connection.ts";
-import type { Call } from "./child-protocol.ts";
+import type { Call, WebhookCall } from "./child-protocol.ts";
 
 /** Advances the cluster's clock along with the timers of this process. */
 class MirroredClock extends OffsetClock {
@@ -104,6 +105,7 @@ class ChildBackend implements Backend {
   readonly #connection: Connection;
   readonly #cluster: number;
   readonly #release: () => void;
+  readonly #stopped = new AbortController();
 
   constructor(connection: Connection, cluster: number) {
     this.#connection = connection;
@@ -155,6 +157,29 @@ class ChildBackend implements Backend {
     return this.#call("kubeconfig");
   }
 
+  serveWebhooks(service: string, answer: LocalWebhook): Promise<void> {
+    const registered = Promise.withResolvers<void>();
+    const call = { cluster: this.#cluster, method: "serveWebhooks", args: [service] };
+    const calls = stream<WebhookCall>(
+      this.#connection,
+      call,
+      registered.resolve,
+      this.#stopped.signal,
+    );
+    const relay = async (): Promise<void> => {
+      for await (const { id, path, body } of calls)
+        answer(path, body)
+          .then(
+            (text) => this.#call("answerWebhook", id, { text }),
+            (error: Error) => this.#call("answerWebhook", id, { error: error.message }),
+          )
+          // The cluster has stopped, and nobody waits for the answer.
+          .catch(() => undefined);
+    };
+    relay().catch(registered.reject);
+    return registered.promise;
+  }
+
   addFault(rule: FaultRule): Promise<InjectedFault> {
     return this.#call("addFault", rule);
   }
@@ -181,6 +206,7 @@ class ChildBackend implements Backend {
     try {
       if (!this.#connection.isClosed) await this.#call("stop");
     } finally {
+      this.#stopped.abort();
       this.#release();
     }
   }

@@ -1,5 +1,6 @@
 // The child process that runs the clusters of a Node.js program, on Bun. It exits when its standard
 // input closes, which happens whenever the parent exits, even on SIGKILL.
+import { once } from "node:events";
 import type { CheckRequest } from "../check/model/request.ts";
 import type { LogRequest, Target, WatchOptions } from "../client/transport.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
@@ -61,6 +62,32 @@ async function check(id: number, request: CheckRequest): Promise<unknown> {
   }
 }
 
+/** The webhook calls that wait for the parent's answer. */
+const webhookCalls = new Map<number, PromiseWithResolvers<string>>();
+let lastWebhookCall = 0;
+
+/** Resolves when the parent cancels the request. */
+async function relayWebhooks(id: number, backend: Backend, service: string): Promise<void> {
+  const end = new AbortController();
+  cancelable.set(id, end);
+  const ended = once(end.signal, "abort");
+  await backend.serveWebhooks(service, (path, body) => {
+    const answer = Promise.withResolvers<string>();
+    webhookCalls.set(++lastWebhookCall, answer);
+    send({ id, event: { id: lastWebhookCall, path, body } });
+    return answer.promise;
+  });
+  send({ id, opened: true });
+  await ended;
+  cancelable.delete(id);
+}
+
+function answerWebhook(call: number, { text, error }: { text?: string; error?: string }): void {
+  if (text === undefined) webhookCalls.get(call)?.reject(new Error(error));
+  else webhookCalls.get(call)?.resolve(text);
+  webhookCalls.delete(call);
+}
+
 /** A new cluster gets the ID of the request that made it. */
 function register(id: number, backend: Backend): number {
   backend.onWarning = (warning) => send({ id, warning });
@@ -78,6 +105,8 @@ async function perform(id: number, call: Call): Promise<unknown> {
     return method === "watch" || method === "logs"
       ? stream(id, backend, call)
       : invoke(backend.transport(...as), method, args);
+  if (method === "serveWebhooks") return relayWebhooks(id, backend, args[0] as string);
+  if (method === "answerWebhook") return answerWebhook(args[0] as number, args[1] as object);
   if (method === "advance") return backend.clock.advance(args[0] as number);
   if (method === "clone") return register(id, await backend.clone());
   if (method === "stop") clusters.delete(cluster);

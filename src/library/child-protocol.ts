@@ -21,8 +21,15 @@ export interface Request {
   isPaused?: boolean;
 }
 
-/** The intermediate messages that a watch or a log sends before its final reply. */
-export type Progress = { opened: true } | { event: WatchEvent | string };
+/** The API server calls a webhook of the program, which responds with "answerWebhook". */
+export interface WebhookCall {
+  id: number;
+  path: string;
+  body: string;
+}
+
+/** The intermediate messages that a watch, a log or "serveWebhooks" sends before its final reply. */
+export type Progress = { opened: true } | { event: WatchEvent | string | WebhookCall };
 export type Reply = { id: number } & (
   | Progress
   | { value: unknown }

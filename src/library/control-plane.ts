@@ -3,6 +3,7 @@
 
 import { FaultInjector } from "../apiserver/faults/injector.ts";
 import { KubectlDeletions } from "../apiserver/faults/kubectl-deletions.ts";
+import type { LocalWebhooks } from "../apiserver/model/local-webhooks.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import {
   type ControlPlaneOptions,
@@ -35,6 +36,7 @@ export interface ControlPlane
   extends Pick<RunningControlPlane, "api" | "transport" | "programTransport"> {
   readonly ca: KeyPair;
   readonly faults: FaultInjector;
+  readonly localWebhooks: LocalWebhooks;
   /**
    * Starts a second API server on the same store, which listens at `address` for external clients.
    * It stops with the control plane.
@@ -77,12 +79,13 @@ export async function startControlPlane(
     stop: async () => store.stop(),
   });
   const faults = new FaultInjector();
+  const localWebhooks: LocalWebhooks = new Map();
   const options: ControlPlaneOptions = {
     group,
     dir,
     listen: [],
     clock,
-    testControls: { faults, clock, kubectlDeletions: new KubectlDeletions() },
+    testControls: { faults, localWebhooks, clock, kubectlDeletions: new KubectlDeletions() },
     serviceAccountIssuer: "https://kubernetes.default.svc",
     useServiceAccountCredentials: true,
   };
@@ -93,6 +96,7 @@ export async function startControlPlane(
     api,
     ca: pki.ca,
     faults,
+    localWebhooks,
     transport,
     programTransport,
     stop: () => group.stop(),

@@ -2,7 +2,8 @@
 import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
 import { type Client, type Operator, operate } from "../client/mod.ts";
-import { checkOperator } from "../client/operator/definition.ts";
+import { checkOperator, isPlain } from "../client/operator/definition.ts";
+import { hooksOf } from "../client/operator/layout.ts";
 import { logger } from "../platform/log.ts";
 import { pollUntil } from "../platform/time/wait.ts";
 
@@ -37,6 +38,8 @@ export function checkDurableOperators(operators: readonly Operator<KubeObject>[]
       throw new TypeError(
         "DurableCluster: an operator cannot have a healthAddress, because a worker has no ports",
       );
+    if (isPlain(operator) && hooksOf(operator).length > 0)
+      throw new TypeError("DurableCluster: an operator cannot have webhooks or several versions");
     if (!finalize) continue;
     // They share a client, and so its default finalizer.
     const key = [of.group, of.resource, finalizer].join();

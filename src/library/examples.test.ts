@@ -3,10 +3,10 @@
 // @reads docs/library.md docs/operators.md docs/web-apps.md
 // @integration
 import { expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openProgram } from "../../scripts/public/open-program.ts";
-import { saveGuideFiles } from "../testing/guide-files.ts";
+import { EARLIER_GUIDE, saveGuideFiles } from "../testing/guide-files.ts";
 import { lacks } from "../testing/needs.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -49,6 +49,10 @@ test.skipIf(lacks("kubectl"))("every documented example passes", async () => {
     for (const [i, code] of examples.entries())
       writeFileSync(join(dir, `example-${i}.test.ts`), runnable(code));
     expect(saveGuideFiles("docs/operators.md", dir)).toContain("greetings.test.ts");
+    mkdirSync(join(dir, "earlier"));
+    expect(saveGuideFiles(EARLIER_GUIDE, join(dir, "earlier"))).toContain("greetings.test.ts");
+    // Its test reads this from the working directory.
+    cpSync(join(dir, "earlier/rbac.yaml"), join(dir, "rbac.yaml"));
     const child = Bun.spawn([process.execPath, "test", "--timeout=60000", dir], {
       cwd: dir,
       stdout: "pipe",

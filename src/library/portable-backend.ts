@@ -2,6 +2,7 @@
 // their clusters on it.
 
 import { type FaultTarget, nameInBody, needsHistory } from "../apiserver/faults/rules.ts";
+import type { LocalWebhook } from "../apiserver/model/local-webhooks.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import { builtin } from "../client/resources.ts";
@@ -126,6 +127,10 @@ export abstract class PortableBackend implements BaseBackend {
         faults.registerWatch(requestOf("watch", target, { options }), next, end),
     });
     return withJsonBodies(transport);
+  }
+
+  async serveWebhooks(service: string, answer: LocalWebhook): Promise<void> {
+    this.controlPlane.localWebhooks.set(service, answer);
   }
 
   async addFault(rule: FaultRule): Promise<InjectedFault> {

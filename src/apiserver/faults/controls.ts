@@ -1,3 +1,4 @@
+import type { LocalWebhooks } from "../model/local-webhooks.ts";
 import type { FaultInjector } from "./injector.ts";
 import type { KubectlDeletions } from "./kubectl-deletions.ts";
 
@@ -7,6 +8,7 @@ import type { KubectlDeletions } from "./kubectl-deletions.ts";
  */
 export interface TestControls {
   readonly faults: FaultInjector;
+  readonly localWebhooks?: LocalWebhooks;
   /**
    * The simulated clock. Undefined if the cluster has real nodes, because their clocks cannot be
    * advanced.

@@ -9,6 +9,7 @@ import type { PatchType, Target } from "../../client/transport.ts";
 import type { HttpClient } from "../../platform/http/client.ts";
 import type { TimeSlicer } from "../../platform/time/time-slicer.ts";
 import type { ControllerMetrics } from "../model/controller-metrics.ts";
+import type { LocalWebhooks } from "../model/local-webhooks.ts";
 import type { ApiObject, GuardedWrite, MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { RequestSettings } from "../model/settings.ts";
@@ -47,6 +48,7 @@ export interface Resources {
   readonly tunnels: NodeTunnels;
   /** The connections to admission and conversion webhooks. */
   readonly webhookClient: HttpClient;
+  readonly localWebhooks?: LocalWebhooks | undefined;
   /** Undefined means the defaults. */
   readonly settings?: RequestSettings | undefined;
   /** Whether webhooks and aggregated API servers must not be called. */

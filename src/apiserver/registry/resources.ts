@@ -8,6 +8,7 @@ import { nameOfKind } from "../../api/object.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { HttpClient } from "../../platform/http/client.ts";
 import { logger } from "../../platform/log.ts";
+import type { LocalWebhooks } from "../model/local-webhooks.ts";
 import {
   isAvailable,
   isServed,
@@ -52,6 +53,7 @@ export class ResourceTable implements Resources {
     (name) => this.mustFind("", "v1", "nodes").watchCache.get(name)?.object as Node | undefined,
   );
   readonly webhookClient: HttpClient = new HttpClient({ checksExtraCertificates: true });
+  localWebhooks: LocalWebhooks | undefined;
   isOffline = false;
   settings: RequestSettings | undefined;
   readonly #storages: Storages;

@@ -10,6 +10,7 @@ import type { HttpClient } from "../../platform/http/client.ts";
 import { causeOfRequestError } from "../../platform/http/request-error.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
+import type { LocalWebhooks } from "../model/local-webhooks.ts";
 import { responseErrorOf, withRetryAfter } from "../model/rest-call.ts";
 import type { RequestSettings } from "../model/settings.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
@@ -49,7 +50,10 @@ export interface Endpoint {
  * @throws {Error} with upstream's message if the call fails
  */
 export async function callWebhook(
-  resources: ServiceResolverSource & { readonly webhookClient: HttpClient },
+  resources: ServiceResolverSource & {
+    readonly webhookClient: HttpClient;
+    readonly localWebhooks?: LocalWebhooks | undefined;
+  },
   address: WebhookAddress,
   body: object,
   seconds: number,
@@ -61,6 +65,16 @@ export async function callWebhook(
     `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
   const ca = Buffer.from(caBundle, "base64").toString().trim();
   const errorPrefix = `Post "${webhookUrl}${webhookUrl.includes("?") ? "&" : "?"}timeout=${seconds}s"`;
+  const local = service && resources.localWebhooks?.get(`${service.namespace}/${service.name}`);
+  if (local) {
+    const answer = local(withSlash(service.path), stringifyJson(body));
+    return await unlessAborted(answer, AbortSignal.timeout(seconds * 1000)).catch(
+      (error: Error) => {
+        const why = error.name === "TimeoutError" ? "context deadline exceeded" : error.message;
+        throw new Error(`${errorPrefix}: ${why}`);
+      },
+    );
+  }
   const requestUrl = new URL(webhookUrl);
   requestUrl.searchParams.set("timeout", `${seconds}s`);
   const endpoint = service && (await resolveServiceEndpoint(resources, service));

@@ -1,5 +1,6 @@
 // What a program passes to `operate`, and the checks of it.
 
+import type { UserInfo } from "../../api/gen/authentication/v1.ts";
 import { qualifiedName } from "../../api/names.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Settings } from "../../api/options/settings.ts";
@@ -19,6 +20,7 @@ import type { Collection } from "../resources.ts";
 import type { electionOptions } from "../settings.ts";
 import type { Lister } from "../store.ts";
 import type { Outcome } from "../workqueue.ts";
+import type { Metric } from "./own-metrics.ts";
 
 /** Limits what an operator caches of a kind. Without it, every object is kept whole. */
 export type CacheLimits = Pick<Selection, "labelSelector" | "fieldSelector" | "metadataOnly">;
@@ -28,6 +30,18 @@ export interface Watched<T extends KubeObject> extends CacheLimits {
   of: Collection;
   /** Returns the objects to reconcile when `object` changes. */
   wakes(object: KubeObject, all: Lister<Stored<T>>): Iterable<T>;
+}
+
+/** An RBAC rule that an operator needs, beyond those for `of`, `owns` and `watches`. */
+export interface Permission {
+  of: Collection;
+  verbs: readonly string[];
+  /** Such as "scale". */
+  subresource?: string;
+  /** Restricts it to these objects. */
+  names?: readonly string[];
+  /** The default is the operator's `namespace`, or else all namespaces. */
+  namespace?: string | undefined;
 }
 
 /** The definition of an operator, for `operate`. */
@@ -82,6 +96,30 @@ export interface Operator<T extends KubeObject> {
    * "operator.kubun.dev/" and the client's name.
    */
   finalizer?: string;
+  /** A webhook that changes its argument before the object is created or updated. */
+  default?(object: T, tools: AdmissionTools<T>): void | Promise<void>;
+  /**
+   * A webhook that checks the object before it is created or updated.
+   * @returns why the object is denied, or nothing
+   */
+  validate?(object: T, tools: AdmissionTools<T>): Problems | Promise<Problems>;
+  /** Further RBAC rules, for `manifestsOf`. */
+  permissions?: readonly Permission[];
+  /** Further metrics for /metrics, from `counter`, `gauge` and `histogram`. */
+  metrics?: readonly Metric[];
+}
+
+type Problems = string | readonly string[] | void;
+
+/** The context that `default` and `validate` receive. They must have no side effects. */
+export interface AdmissionTools<T extends KubeObject> {
+  client: Client;
+  /** The stored object, in an update. */
+  old: Stored<T> | undefined;
+  /** Who makes the request. */
+  user: UserInfo;
+  /** Shows a warning to that user. */
+  warn(message: string): void;
 }
 
 /** The context that `reconcile` and `finalize` receive. */
@@ -114,13 +152,17 @@ const operatorRules = (): OptionRules<Operator<KubeObject>> => ({
     finalizer: "string",
     when: "function",
     generationChangesOnly: "boolean",
+    default: "function",
+    validate: "function",
+    permissions: "array",
+    metrics: "array",
   },
   critical: ["namespace", "finalize", "finalizer", "when"],
   limits: { ...readLimits, dryRun: [], predicate: [] },
 });
 
 /** An instance of a class can have fields of its own. */
-const isPlain = (operator: object): boolean => operator.constructor.name === "Object";
+export const isPlain = (operator: object): boolean => operator.constructor.name === "Object";
 
 function finalizerProblem(finalizer: unknown, finalize: unknown): string | undefined {
   if (finalizer === undefined) return undefined;
@@ -170,6 +212,25 @@ function checkReconciledKind(of: Collection & CacheLimits, hasFinalizer: boolean
     throw new TypeError(
       "operate: an object that left the selector of `of` would keep its finalizer forever: use when",
     );
+}
+
+export function checkPermissions({ permissions = [] }: Operator<KubeObject>): void {
+  for (const permission of permissions) {
+    checkOptions<Permission>("permissions", permission, {
+      types: {
+        of: "object",
+        verbs: "array",
+        subresource: "string",
+        names: "array",
+        namespace: "string",
+      },
+      isClosed: true,
+    });
+    checkCollection("permissions", "of", permission.of);
+    // To RBAC, no names means all names.
+    if (!permission.verbs?.length || permission.names?.length === 0)
+      throw new TypeError("permissions: verbs and names must not be empty");
+  }
 }
 
 export function checkOperator<T extends KubeObject>(operator: Operator<T>): void {

@@ -1,36 +1,40 @@
 // Serves /healthz, /readyz and /metrics for the operators that name one address.
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
-import { METRICS_CONTENT_TYPE, MetricSet } from "../../platform/metrics.ts";
-import { WorkQueueMetrics } from "../queue-metrics.ts";
-import type { QueueMetrics } from "../workqueue.ts";
+import { logger } from "../../platform/log.ts";
+import { METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
+import { processMetrics } from "../../platform/process-metrics.ts";
+import { type ControllerMetrics, OperatorMetrics } from "./metrics.ts";
+import type { Metric } from "./own-metrics.ts";
 
 export interface OperatorHealth {
   /** The name of its Lease. */
   readonly name: string;
   /** The label of its metrics. */
   readonly controller: string;
+  readonly workers: number;
+  readonly ownMetrics: readonly Metric[] | undefined;
   /** Why it cannot reconcile, other than that another replica leads. */
   problem(): string | undefined;
-  /** Undefined unless it leads. */
-  statistics(): ReconcileStatistics | undefined;
+  /** Why its webhooks cannot be called, if it has any. */
+  readonly webhookProblem: (() => string | undefined) | undefined;
+  /** For how many milliseconds each running reconcile has run. Undefined unless it leads. */
+  ages(): number[] | undefined;
 }
 
-export interface ReconcileStatistics {
-  readonly results: Record<"success" | "error" | "requeue_after", number>;
-  /** Milliseconds. */
-  readonly longestRunning: number;
-}
+/** A class can have a field `metrics` for its own use. */
+const ownMetricsOf = ({ ownMetrics }: OperatorHealth): Metric[] =>
+  Array.isArray(ownMetrics) ? ownMetrics.filter((each) => typeof each?.text === "function") : [];
 
 class HealthServer {
-  readonly operators = new Set<OperatorHealth>();
-  readonly queues = new WorkQueueMetrics();
+  readonly operators = new Map<OperatorHealth, ControllerMetrics>();
+  readonly metrics = new OperatorMetrics();
   readonly listening: Promise<unknown>;
   readonly #server: Server;
 
   constructor(host: string | undefined, port: number) {
-    this.#server = createServer(({ url = "" }, response) => {
-      const [status, text] = this.#answer(url.split("?")[0]!);
+    this.#server = createServer(async ({ url = "" }, response) => {
+      const [status, text] = await this.#answer(url.split("?")[0]!);
       response.writeHead(status, { "content-type": METRICS_CONTENT_TYPE }).end(text);
     });
     this.listening = once(this.#server.listen(port, host), "listening");
@@ -41,36 +45,35 @@ class HealthServer {
     this.#server.closeAllConnections();
   }
 
-  #answer(path: string): [status: number, text: string] {
-    if (path === "/metrics") return [200, this.#metrics()];
+  async #answer(path: string): Promise<[status: number, text: string]> {
+    if (path === "/metrics") return [200, await this.#metrics()];
     // A restart does not help against a missing permission, or an API server that is down.
     if (path === "/healthz") return [200, "ok\n"];
     if (path !== "/readyz") return [404, "the paths are /healthz, /readyz and /metrics\n"];
-    const problems = [...this.operators].flatMap((operator) => operator.problem() ?? []);
+    const operators = [...this.operators.keys()];
+    // Only a ready pod gets webhook calls, and whatever else could be checked may depend on them.
+    const ofWebhooks = operators.flatMap(({ webhookProblem }) => webhookProblem ?? []);
+    const checks = ofWebhooks.length > 0 ? ofWebhooks : operators.map(({ problem }) => problem);
+    const problems = checks.flatMap((check) => check() ?? []);
     return problems.length > 0 ? [503, `${problems.join("\n")}\n`] : [200, "ok\n"];
   }
 
-  /** The names are controller-runtime's. */
-  #metrics(): string {
-    const set = new MetricSet();
-    const total = set.counter("controller_runtime_reconcile_total", "Reconciles by result.");
-    const errors = set.counter("controller_runtime_reconcile_errors_total", "Failed reconciles.");
-    const longest = set.gauge(
-      "workqueue_longest_running_processor_seconds",
-      "The age of the oldest running reconcile.",
-    );
-    const leader = set.gauge("leader_election_master_status", "1 if this replica holds the Lease.");
-    for (const { name, controller, statistics } of this.operators) {
-      const leading = statistics();
-      leader.set(leading ? 1 : leader.get({ name }), { name });
-      if (!leading) continue;
-      for (const [result, count] of Object.entries(leading.results))
-        total.inc(count, { controller, result });
-      errors.inc(leading.results.error, { controller });
-      const queue = { name: controller };
-      longest.set(Math.max(longest.get(queue), leading.longestRunning / 1000), queue);
+  async #metrics(): Promise<string> {
+    const operators = [...this.operators.keys()];
+    for (const [{ name, ages }, metrics] of this.operators) {
+      const leads = operators.some((each) => each.name === name && each.ages());
+      this.metrics.leader.set(leads ? 1 : 0, { name });
+      metrics.running(ages() ?? []);
     }
-    return set.text() + this.queues.text();
+    let text = this.metrics.set.text() + processMetrics();
+    for (const metric of new Set(operators.flatMap(ownMetricsOf))) {
+      try {
+        text += await metric.text();
+      } catch (error) {
+        logger(operators[0]!.name).error("Failed to read a metric", error);
+      }
+    }
+    return text;
   }
 }
 
@@ -80,7 +83,7 @@ const servers = new Map<string, HealthServer>();
 export async function serveHealth(
   address: string,
   operator: OperatorHealth,
-): Promise<Disposable & { queues: QueueMetrics }> {
+): Promise<Disposable & { metrics: OperatorMetrics; controllerMetrics: ControllerMetrics }> {
   const [, host, port] = /^\[?([^/]*?)\]?:(\d+)$/.exec(address) ?? [];
   if (!(Number(port) > 0 && Number(port) < 65_536))
     throw new TypeError(
@@ -88,7 +91,8 @@ export async function serveHealth(
     );
   const server = servers.get(address) ?? new HealthServer(host || undefined, Number(port));
   servers.set(address, server);
-  server.operators.add(operator);
+  const controllerMetrics = server.metrics.controller(operator.controller, operator.workers);
+  server.operators.set(operator, controllerMetrics);
   const leave = (): void => {
     server.operators.delete(operator);
     if (server.operators.size > 0) return;
@@ -101,5 +105,5 @@ export async function serveHealth(
       cause,
     });
   });
-  return { queues: server.queues, [Symbol.dispose]: leave };
+  return { metrics: server.metrics, controllerMetrics, [Symbol.dispose]: leave };
 }

@@ -50,6 +50,10 @@ class SharedElection {
       name: leaseName(name),
       identity,
       clock: environment.clock,
+      isOnlyCandidate: () =>
+        !electionsByEnvironment
+          .get(environment)
+          ?.some((other) => other !== this && other.name === name && !other.hasEnded),
       onStartedLeading: this.#elected.resolve,
       onStoppedLeading: () => {
         this.#hasEnded = true;

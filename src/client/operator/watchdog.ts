@@ -11,6 +11,7 @@ interface WatchdogOptions {
   kind: string;
   /** Milliseconds. */
   timeout: number | undefined;
+  onTimeout?(): void;
 }
 
 export class Watchdog {
@@ -21,10 +22,10 @@ export class Watchdog {
     this.#options = options;
   }
 
-  /** For how many milliseconds the oldest running call has run. */
-  get longestRunning(): number {
+  /** For how many milliseconds each running call has run. */
+  get ages(): number[] {
     const now = this.#options.clock.elapsed();
-    return now - Math.min(now, ...this.#startedAt.values());
+    return Array.from(this.#startedAt.values(), (at) => now - at);
   }
 
   /** The keys of the running calls that have had a warning. */
@@ -66,6 +67,7 @@ export class Watchdog {
     const expired = Promise.withResolvers<never>();
     const expire = (): void => {
       const error = new Error(`the reconcile timed out after ${timeout / 1000} s`);
+      this.#options.onTimeout?.();
       expired.reject(error);
       end.abort(error);
     };

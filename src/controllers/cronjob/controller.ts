@@ -90,11 +90,15 @@ class CronJobController implements Controller {
   #watchClock(): void {
     const { clock } = this.#ctx;
     const due = clock.now() + CLOCK_PERIOD;
-    this.#timer = clock.after(CLOCK_PERIOD, () => {
-      if (Math.abs(clock.now() - due) > CLOCK_TOLERANCE)
-        for (const c of this.#crons.lister.list()) this.#queue.add(keyOf(c));
-      this.#watchClock();
-    });
+    this.#timer = clock.after(
+      CLOCK_PERIOD,
+      () => {
+        if (Math.abs(clock.now() - due) > CLOCK_TOLERANCE)
+          for (const c of this.#crons.lister.list()) this.#queue.add(keyOf(c));
+        this.#watchClock();
+      },
+      { isIdle: () => this.#crons.lister.size === 0 },
+    );
   }
 
   async #reconcile(key: string): Promise<Outcome> {

@@ -147,6 +147,7 @@ class GarbageCollector implements Controller {
     this.#timer = this.#ctx.clock.after(
       this.#isIdle ? DISCOVERY_PERIOD : CRD_DELAY,
       () => void this.#discover(),
+      { isIdle: () => this.#isIdle },
     );
   }
 

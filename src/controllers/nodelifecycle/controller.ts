@@ -204,7 +204,7 @@ export function nodeLifecycleController(
 
   return {
     start() {
-      time.every(settings.nodeMonitorPeriod, checkNodes);
+      time.every(settings.nodeMonitorPeriod, checkNodes, { isIdle: () => all.lister.size === 0 });
       queue.start();
     },
     stop() {

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../platform/time/clock.ts";
+import type { Clock, Timer, TimerOptions } from "../../platform/time/clock.ts";
 
 /**
  * The time in which heartbeats count as missed. It stands still while a periodic check is late: a
@@ -22,13 +22,17 @@ export class MonitorTime {
   }
 
   /** Calls `check` every `period` milliseconds. */
-  every(period: number, check: () => void): void {
+  every(period: number, check: () => void, options?: TimerOptions): void {
     this.#checkDueAt = this.#clock.elapsed() + period;
-    this.#timer = this.#clock.after(period, () => {
-      this.#offset -= Math.max(0, this.#clock.elapsed() - this.#checkDueAt);
-      this.every(period, check);
-      check();
-    });
+    this.#timer = this.#clock.after(
+      period,
+      () => {
+        this.#offset -= Math.max(0, this.#clock.elapsed() - this.#checkDueAt);
+        this.every(period, check, options);
+        check();
+      },
+      options,
+    );
   }
 
   stop(): void {

@@ -16,6 +16,13 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
   const allNodes = ctx.informers.for(nodes);
   const nodeMissingSince = new Map<string, number>();
 
+  /** Only pods that are scheduled, finished or deleted are collected. */
+  const isIdle = (): boolean =>
+    allNodes.lister.size === 0 &&
+    !allPods.lister
+      .list()
+      .some((pod) => pod.spec.nodeName || pod.metadata.deletionTimestamp || isTerminal(pod));
+
   const queue = new WorkQueue(
     "podgc",
     async () => {
@@ -44,7 +51,7 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
       );
       return { requeueAfter: GC_CHECK_PERIOD };
     },
-    { clock: ctx.clock, log: ctx.log, metrics: ctx.metrics, isPeriodic: true },
+    { clock: ctx.clock, log: ctx.log, metrics: ctx.metrics, isPeriodic: true, isIdle },
   );
 
   async function markFailedAndDeletePod(

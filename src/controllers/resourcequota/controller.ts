@@ -111,10 +111,14 @@ class ResourceQuotaController implements Controller {
   }
 
   #scheduleResync(): void {
-    this.#timer = this.#ctx.clock.after(this.#period, () => {
-      for (const quota of this.#quotas()) this.#queue.add(keyOf(quota));
-      this.#scheduleResync();
-    });
+    this.#timer = this.#ctx.clock.after(
+      this.#period,
+      () => {
+        for (const quota of this.#quotas()) this.#queue.add(keyOf(quota));
+        this.#scheduleResync();
+      },
+      { isIdle: () => this.#quotas().length === 0 },
+    );
   }
 
   #quotas(namespace?: string): core.ResourceQuota[] {

@@ -17,6 +17,11 @@ export interface TimerOptions {
    * test clock runs such timers less and less often while it advances.
    */
   readonly loop?: { readonly name: string };
+  /**
+   * For a periodic check: whether running it now would change nothing. A test clock then skips to
+   * the end of an advance, and runs it there.
+   */
+  readonly isIdle?: (() => boolean) | undefined;
 }
 
 /** For background work, which must not keep the process alive. */

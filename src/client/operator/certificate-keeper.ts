@@ -1,0 +1,208 @@
+// Renews the certificate of an operator's webhooks, and keeps their CA bundles current. Every
+// replica does this, and a conflict decides between them.
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { WebhookClientConfig } from "../../api/gen/apiextensions/v1.ts";
+import type { Secret } from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import { logger } from "../../platform/log.ts";
+import type { Client } from "../client.ts";
+import { qualifiedResource } from "../failed-requests.ts";
+import { type Informer, InformerFactory } from "../informer.ts";
+import { builtin, type Collection, secrets } from "../resources.ts";
+import { isStaleWrite, type Outcome, WorkQueue } from "../workqueue.ts";
+import {
+  bundleWith,
+  credentialsIn,
+  credentialToServe,
+  needsRenewal,
+  renewedFiles,
+} from "./certificates.ts";
+import type { Operator } from "./definition.ts";
+import { clusterNameOf, type Hook, hooksOf, type Identity, serviceNameOf } from "./layout.ts";
+
+/** Milliseconds between checks of the certificate's age, or of the mounted files. */
+const CHECK_PERIOD = 60_000;
+const FIELD_MANAGER = "webhook-ca-bundles";
+
+const kindOfHook = {
+  convert: "apiextensions.k8s.io/v1/CustomResourceDefinition",
+  default: "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration",
+  validate: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",
+} as const satisfies Record<Hook, string>;
+
+/** A CRD or a webhook configuration. */
+interface Caller extends KubeObject {
+  spec?: { conversion?: { webhook?: { clientConfig?: WebhookClientConfig } } };
+  webhooks?: { clientConfig: WebhookClientConfig }[];
+}
+
+/** Each clientConfig, after its JSON pointer. */
+const clientConfigsOf = ({ spec, webhooks }: Caller): [string, WebhookClientConfig | undefined][] =>
+  webhooks?.map(({ clientConfig }, i) => [`/webhooks/${i}/clientConfig`, clientConfig]) ?? [
+    ["/spec/conversion/webhook/clientConfig", spec?.conversion?.webhook?.clientConfig],
+  ];
+
+const encoded = (text: string): string => Buffer.from(text).toString("base64");
+const decoded = (base64 = ""): string => Buffer.from(base64, "base64").toString();
+
+interface Certificate {
+  readonly pair: KeyPair;
+  /** What to serve until the bundles are current. */
+  readonly trusted: KeyPair;
+  bundle(current: string): string;
+}
+
+export interface KeeperOptions extends Identity {
+  /** Where a certificate is mounted. Without it, the replicas make their own. */
+  readonly directory?: string | undefined;
+  serve(pair: KeyPair): Promise<void>;
+}
+
+export class CertificateKeeper implements AsyncDisposable {
+  readonly #client: Client;
+  readonly #options: KeeperOptions;
+  readonly #informers: InformerFactory;
+  readonly #queue: WorkQueue;
+  readonly #secret: Informer<Secret> | undefined;
+  readonly #callers = new Map<Informer<Caller>, Collection>();
+  #isServing = false;
+  #problem: string | undefined = "the webhooks have no certificate yet";
+
+  constructor(client: Client, options: KeeperOptions) {
+    const { clock } = client.environment;
+    const log = logger(client.name);
+    this.#client = client;
+    this.#options = options;
+    this.#informers = new InformerFactory(client.transport, { clock, log });
+    this.#queue = new WorkQueue("certificate", () => this.#sync(), { clock, log });
+    if (!options.directory)
+      this.#secret = this.#watch(secrets, serviceNameOf(options), options.namespace);
+    this.#informers.start();
+    this.#queue.start();
+  }
+
+  /** Why the API server cannot call this replica. A later failure leaves its webhooks working. */
+  get problem(): string | undefined {
+    return this.#problem && (this.#informers.trouble ?? this.#problem);
+  }
+
+  /** Keeps the bundles of this operator's webhooks too. */
+  add(operator: Operator<KubeObject>): void {
+    for (const hook of hooksOf(operator)) {
+      const of: Collection = builtin(kindOfHook[hook]);
+      const name =
+        hook === "convert" ? qualifiedResource(operator.of) : clusterNameOf(this.#options);
+      this.#callers.set(this.#watch<Caller>(of, name), of);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([this.#informers.stop(), this.#queue.stop()]);
+  }
+
+  #watch<T extends KubeObject>(of: Collection<T>, name: string, namespace?: string): Informer<T> {
+    const informer = this.#informers.for(of, { namespace, fieldSelector: `metadata.name=${name}` });
+    const wake = (): void => this.#queue.add(serviceNameOf(this.#options));
+    informer.on({ add: wake, update: wake, delete: wake });
+    void informer.synced.then(wake);
+    return informer;
+  }
+
+  async #sync(): Promise<Outcome> {
+    if (this.#secret?.hasSynced === false) return;
+    try {
+      const { directory, serve } = this.#options;
+      const { pair, trusted, bundle } = await (directory ? this.#mounted(directory) : this.#own());
+      if (!this.#isServing) await serve(trusted);
+      this.#isServing = true;
+      for (const [informer, of] of this.#callers)
+        for (const caller of informer.lister.list()) await this.#inject(of, caller, bundle);
+      if (![...this.#callers.keys()].every(({ hasSynced }) => hasSynced)) return;
+      await serve(pair);
+      this.#problem = undefined;
+    } catch (error) {
+      if (this.#problem && !isStaleWrite(error)) this.#problem = (error as Error).message;
+      // The queue's own backoff grows to many minutes.
+      this.#queue.addAfter(serviceNameOf(this.#options), CHECK_PERIOD);
+      throw error;
+    }
+    return { requeueAfter: CHECK_PERIOD };
+  }
+
+  async #mounted(directory: string): Promise<Certificate> {
+    const read = (name: string): Promise<string> => readFile(join(directory, name), "utf8");
+    const pair = { cert: await read("tls.crt"), key: await read("tls.key") };
+    // Without a CA in the Secret, whoever issued the certificate sets the bundles.
+    const ca = await read("ca.crt").catch((error: NodeJS.ErrnoException) => {
+      if (error.code === "ENOENT") return "";
+      throw error;
+    });
+    return { pair, trusted: pair, bundle: (current) => bundleWith(ca, current) };
+  }
+
+  async #own(): Promise<Certificate> {
+    const { namespace } = this.#options;
+    const name = serviceNameOf(this.#options);
+    const host = `${name}.${namespace}.svc`;
+    const now = this.#client.clock.now();
+    const [secret] = this.#secret!.lister.list();
+    if (!secret)
+      throw new Error(`the Secret ${namespace}/${name} is missing: apply the manifests again`);
+    const files = Object.entries(secret.data ?? {}).map(([file, data]) => [file, decoded(data)]);
+    let credentials = credentialsIn(Object.fromEntries(files), host, now);
+    if (needsRenewal(credentials, now)) {
+      const renewed = renewedFiles(credentials, host, now);
+      const data = Object.entries(renewed).map(([file, text]) => [
+        file,
+        text ? encoded(text) : null,
+      ]);
+      await this.#client.transport.patch({ ...secrets, namespace, name }, "merge", {
+        metadata: { resourceVersion: secret.metadata.resourceVersion },
+        data: Object.fromEntries(data),
+      });
+      logger(this.#client.name).info("Issued a certificate for the webhooks", { host });
+      credentials = credentialsIn(renewed, host, now);
+    }
+    return {
+      pair: credentialToServe(credentials, now),
+      trusted: credentials.at(-1)!,
+      bundle: () => credentials.map(({ ca }) => ca).join(""),
+    };
+  }
+
+  async #inject(of: Collection, caller: Caller, bundle: Certificate["bundle"]): Promise<void> {
+    const changes = clientConfigsOf(caller).flatMap(([path, config]) => {
+      const { name, namespace } = config?.service ?? {};
+      if (name !== serviceNameOf(this.#options) || namespace !== this.#options.namespace) return [];
+      const current = decoded(config!.caBundle);
+      const wanted = bundle(current);
+      return wanted === current
+        ? []
+        : [{ op: "add", path: `${path}/caBundle`, value: encoded(wanted) }];
+    });
+    const patched = changes.length > 0 ? await this.#patch(of, caller, changes) : caller;
+    // Server-side apply could not remove a webhook in which another manager has a field.
+    const { managedFields = [] } = patched.metadata;
+    const others = managedFields.filter(({ manager }) => manager !== FIELD_MANAGER);
+    if (others.length > 0 && others.length < managedFields.length)
+      await this.#patch(of, patched, [
+        { op: "add", path: "/metadata/managedFields", value: others },
+      ]);
+  }
+
+  #patch(of: Collection, { metadata }: Caller, changes: object[]): Promise<Caller> {
+    const unchanged = {
+      op: "add",
+      path: "/metadata/resourceVersion",
+      value: metadata.resourceVersion,
+    };
+    return this.#client.transport.patch<Caller>(
+      { ...of, name: metadata.name! },
+      "json",
+      [unchanged, ...changes],
+      { fieldManager: FIELD_MANAGER },
+    );
+  }
+}

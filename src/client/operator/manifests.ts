@@ -1,0 +1,305 @@
+// The objects that install an operator in a cluster.
+import type { MutatingWebhook } from "../../api/gen/admissionregistration/v1.ts";
+import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
+import type { Deployment } from "../../api/gen/apps/v1.ts";
+import type { Container, ResourceRequirements, Service } from "../../api/gen/core/v1.ts";
+import type { PolicyRule } from "../../api/gen/rbac/v1.ts";
+import { dns1035Label, dns1123Label } from "../../api/names.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { fnv32a } from "../../api/rules/hash.ts";
+import { checkArgument, checkOptions, type OptionRules } from "../check-arguments.ts";
+import { type CustomResource, versionsOf } from "../custom-resource.ts";
+import { qualifiedResource } from "../failed-requests.ts";
+import { checkOperator, checkPermissions, type Operator } from "./definition.ts";
+import {
+  CERTIFICATE_DIRECTORY,
+  clusterNameOf,
+  HEALTH_ADDRESS,
+  type Hook,
+  hooksOf,
+  type Identity,
+  INSTALLATION_VARIABLE,
+  MOUNTED_VARIABLE,
+  pathOf,
+  serviceNameOf,
+  WEBHOOK_PORT,
+} from "./layout.ts";
+import { rulesByNamespace } from "./permissions.ts";
+
+/** The options of `manifestsOf`. */
+export interface OperatorManifestOptions {
+  /** The name of the operator's client, which also names its Deployment and ServiceAccount. */
+  name: string;
+  /** An image whose command runs the operator. */
+  image: string;
+  /** Default "default". It must exist. */
+  namespace?: string;
+  /** Default 1. One replica reconciles, and all of them serve the webhooks. */
+  replicas?: number;
+  resources?: ResourceRequirements;
+  env?: Readonly<Record<string, string>>;
+  /** A TLS Secret for NAME-webhooks.NAMESPACE.svc. By default, the operator makes a certificate. */
+  certificateSecret?: string;
+}
+
+/** A List, which `kubectl apply` and `applyManifests` take as it is. */
+export interface OperatorManifests {
+  apiVersion: "v1";
+  kind: "List";
+  items: KubeObject[];
+}
+
+type Settings = OperatorManifestOptions & Identity;
+type Operators = readonly Operator<KubeObject>[];
+
+const optionRules = (): OptionRules<OperatorManifestOptions> => ({
+  types: {
+    name: "string",
+    image: "string",
+    namespace: "string",
+    replicas: "number",
+    resources: "object",
+    env: "object",
+    certificateSecret: "string",
+  },
+  isClosed: true,
+});
+
+function settingsOf(options: OperatorManifestOptions): Settings {
+  checkOptions("manifestsOf", options, optionRules());
+  checkArgument("manifestsOf", "name", options?.name, "string");
+  checkArgument("manifestsOf", "image", options.image, "string");
+  const settings = { ...options, namespace: options.namespace ?? "default" };
+  if (dns1035Label(settings.name).length + dns1035Label(serviceNameOf(settings)).length > 0)
+    throw new TypeError(
+      `manifestsOf: name must be like "backup-operator", with at most 54 characters: got ${JSON.stringify(settings.name)}`,
+    );
+  const [problem] = dns1123Label(settings.namespace);
+  if (problem) throw new TypeError(`manifestsOf: namespace: ${problem}`);
+  return settings;
+}
+
+const clientConfigOf = (operator: Operator<KubeObject>, hook: Hook, settings: Settings) => ({
+  service: {
+    namespace: settings.namespace,
+    name: serviceNameOf(settings),
+    path: pathOf(operator, hook),
+    port: 443,
+  },
+});
+
+/** The CRDs of the kinds that are reconciled or owned. Watched kinds belong to other programs. */
+function definitionsOf(operators: Operators, settings: Settings): CustomResourceDefinition[] {
+  const definitions = new Map<string, CustomResourceDefinition>();
+  for (const owned of operators.flatMap(({ owns = [] }) => owns))
+    if (versionsOf(owned).length === 1)
+      definitions.set(qualifiedResource(owned), (owned as CustomResource<KubeObject>).crd);
+  for (const operator of operators) {
+    if (versionsOf(operator.of).length === 0) continue;
+    const crd = structuredClone((operator.of as CustomResource<KubeObject>).crd);
+    const webhook = crd.spec.conversion?.webhook;
+    if (webhook) webhook.clientConfig = clientConfigOf(operator, "convert", settings);
+    definitions.set(qualifiedResource(operator.of), crd);
+  }
+  return [...definitions.values()];
+}
+
+function roleAndBinding(scope: string, rules: PolicyRule[], settings: Settings): object[] {
+  const { name, namespace } = settings;
+  const apiGroup = "rbac.authorization.k8s.io";
+  const kind = scope ? "Role" : "ClusterRole";
+  const metadata = { name: clusterNameOf(settings), ...(scope && { namespace: scope }) };
+  return [
+    { apiVersion: `${apiGroup}/v1`, kind, metadata, rules },
+    {
+      apiVersion: `${apiGroup}/v1`,
+      kind: `${kind}Binding`,
+      metadata,
+      roleRef: { apiGroup, kind, name: metadata.name },
+      subjects: [{ kind: "ServiceAccount", name, namespace }],
+    },
+  ];
+}
+
+/** The operator must be able to start, and the cluster to run, while its webhooks are down. */
+function exemptionsOf({ of }: Operator<KubeObject>, { name, namespace }: Settings): object[] {
+  if (!of.namespaced || (of.group.includes(".") && !of.group.endsWith(".k8s.io"))) return [];
+  const isOwn = (field: string): string =>
+    `has(object.metadata.${field}) && (object.metadata.${field} + '-').startsWith('${name}-')`;
+  return [
+    { name: "not-kube-system", expression: "request.namespace != 'kube-system'" },
+    {
+      name: "not-the-operator",
+      expression: `!(request.namespace == '${namespace}' && (${isOwn("name")} || ${isOwn("generateName")}))`,
+    },
+  ];
+}
+
+function webhookOf(operator: Operator<KubeObject>, hook: Hook, settings: Settings): object {
+  const { of, namespace } = operator;
+  const matchConditions = exemptionsOf(operator, settings);
+  const webhook: MutatingWebhook = {
+    name: `${hook}.${qualifiedResource(of)}.operator.kubun.dev`,
+    admissionReviewVersions: ["v1"],
+    sideEffects: "None",
+    failurePolicy: "Fail",
+    clientConfig: clientConfigOf(operator, hook, settings),
+    rules: [
+      {
+        apiGroups: [of.group],
+        apiVersions: [of.version],
+        operations: ["CREATE", "UPDATE"],
+        resources: [of.resource],
+      },
+    ],
+  };
+  if (namespace && of.namespaced)
+    webhook.namespaceSelector = { matchLabels: { "kubernetes.io/metadata.name": namespace } };
+  return matchConditions.length > 0 ? { ...webhook, matchConditions } : webhook;
+}
+
+/** One without webhooks is included, so that an upgrade removes the webhook that it had. */
+const configurationOf = (
+  operators: Operators,
+  hook: "default" | "validate",
+  settings: Settings,
+): object => ({
+  apiVersion: "admissionregistration.k8s.io/v1",
+  kind: `${hook === "default" ? "Mutating" : "Validating"}WebhookConfiguration`,
+  metadata: { name: clusterNameOf(settings) },
+  webhooks: operators
+    .filter((operator) => hooksOf(operator).includes(hook))
+    .map((operator) => webhookOf(operator, hook, settings)),
+});
+
+/** During a rollout, the Service selects only the replicas that have the new webhooks. */
+function podLabelsOf(operators: Operators, { name }: Settings): Record<string, string> {
+  const served = operators.map((operator) => [
+    hooksOf(operator).map((hook) => pathOf(operator, hook)),
+    versionsOf(operator.of).map((version) => version.name),
+  ]);
+  return { app: name, "operator.kubun.dev/api": fnv32a(JSON.stringify(served)).toString(16) };
+}
+
+const serviceOf = (operators: Operators, settings: Settings): Service => ({
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { name: serviceNameOf(settings), namespace: settings.namespace },
+  spec: {
+    selector: podLabelsOf(operators, settings),
+    ports: [{ name: "webhooks", port: 443, targetPort: WEBHOOK_PORT }],
+  },
+});
+
+function healthPortOf(operators: Operators): number {
+  const { healthAddress = HEALTH_ADDRESS } = operators.find((each) => each.healthAddress) ?? {};
+  const port = /^(?:0\.0\.0\.0|\[::\])?:(\d+)$/.exec(healthAddress)?.[1];
+  if (port) return Number(port);
+  throw new TypeError(
+    `manifestsOf: the kubelet cannot probe the healthAddress ${healthAddress}: use one like ":8080"`,
+  );
+}
+
+function deploymentOf(operators: Operators, settings: Settings, hasWebhooks: boolean): Deployment {
+  const { name, namespace, image, replicas = 1, certificateSecret } = settings;
+  const env = {
+    ...settings.env,
+    [INSTALLATION_VARIABLE]: `${namespace}/${name}`,
+    ...(certificateSecret && { [MOUNTED_VARIABLE]: "true" }),
+  };
+  const container: Container = {
+    name: "operator",
+    image,
+    env: Object.entries(env).map(([variable, value]) => ({ name: variable, value })),
+    ports: [{ name: "metrics", containerPort: healthPortOf(operators) }],
+    resources: settings.resources ?? { requests: { cpu: "10m", memory: "64Mi" } },
+    livenessProbe: { httpGet: { path: "/healthz", port: "metrics" }, timeoutSeconds: 5 },
+    readinessProbe: {
+      httpGet: { path: "/readyz", port: "metrics" },
+      periodSeconds: 2,
+      timeoutSeconds: 5,
+    },
+    securityContext: {
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
+      capabilities: { drop: ["ALL"] },
+    },
+    volumeMounts: [{ name: "tmp", mountPath: "/tmp" }],
+  };
+  if (hasWebhooks) {
+    container.ports!.push({ name: "webhooks", containerPort: WEBHOOK_PORT });
+    // The API server calls a terminating pod until it has seen the new endpoints.
+    container.lifecycle = { preStop: { sleep: { seconds: 3 } } };
+  }
+  const mounted = certificateSecret ? [{ secretName: certificateSecret }] : [];
+  if (certificateSecret)
+    container.volumeMounts!.push({ name: "certificate", mountPath: CERTIFICATE_DIRECTORY });
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name, namespace },
+    spec: {
+      replicas,
+      selector: { matchLabels: { app: name } },
+      template: {
+        metadata: { labels: podLabelsOf(operators, settings) },
+        spec: {
+          serviceAccountName: name,
+          securityContext: {
+            runAsNonRoot: true,
+            runAsUser: 65532,
+            runAsGroup: 65532,
+            seccompProfile: { type: "RuntimeDefault" },
+          },
+          containers: [container],
+          volumes: [
+            { name: "tmp", emptyDir: {} },
+            ...mounted.map((secret) => ({ name: "certificate", secret })),
+          ],
+        },
+      },
+    },
+  };
+}
+
+/**
+ * Returns everything that runs an operator in a cluster: its CRDs, ServiceAccount, RBAC rules,
+ * Deployment and webhooks. `cluster.install` takes the result in a test.
+ * @param operator or all the operators of one program
+ * @throws TypeError for an invalid operator or option
+ */
+export function manifestsOf<T extends KubeObject>(
+  // biome-ignore lint/suspicious/noExplicitAny: each operator has its own kind
+  operator: Operator<T> | readonly Operator<any>[],
+  options: OperatorManifestOptions,
+): OperatorManifests {
+  const operators = [operator].flat() as Operators;
+  for (const each of operators) {
+    checkOperator(each);
+    checkPermissions(each);
+  }
+  const settings = settingsOf(options);
+  const { name, namespace, certificateSecret } = settings;
+  const hasWebhooks = operators.some((each) => hooksOf(each).length > 0);
+  const rules = rulesByNamespace(operators, settings, Boolean(certificateSecret));
+  const items: object[] = [
+    ...definitionsOf(operators, settings),
+    { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } },
+    ...[...rules].flatMap(([scope, ofScope]) => roleAndBinding(scope, ofScope, settings)),
+  ];
+  // The operator fills it. Because it exists, the operator needs no permission to create Secrets.
+  if (hasWebhooks && !certificateSecret)
+    items.push({
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata: { name: serviceNameOf(settings), namespace },
+    });
+  if (hasWebhooks)
+    items.push(
+      serviceOf(operators, settings),
+      configurationOf(operators, "default", settings),
+      configurationOf(operators, "validate", settings),
+    );
+  items.push(deploymentOf(operators, settings, hasWebhooks));
+  return { apiVersion: "v1", kind: "List", items: JSON.parse(JSON.stringify(items)) };
+}

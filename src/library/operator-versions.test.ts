@@ -1,0 +1,360 @@
+// Operators with the identity of their manifests: versions, webhooks and permissions.
+//
+// @integration
+import { expect, test } from "bun:test";
+import * as z from "zod";
+import { eventually } from "../testing/until.ts";
+import { startBackend } from "./child-backend.ts";
+import {
+  builtin,
+  builtinSchema,
+  Cluster,
+  type Collection,
+  customResource,
+  type KubeObject,
+  manifestsOf,
+  type ObjectOf,
+  type Operator,
+  operate,
+  type PodTemplateSpec,
+  type ResourceRequirements,
+} from "./mod.ts";
+
+const DAY = 86_400_000;
+const CRD = "apiextensions.k8s.io/v1/CustomResourceDefinition";
+const identity = { name: "caches", namespace: "ops", image: "caches:1" };
+const names = { group: "example.com", kind: "Cache", plural: "caches" };
+const status = z.object({ seen: z.number().optional() });
+
+const v1 = customResource({ ...names, version: "v1", spec: z.object({ size: z.int() }), status });
+const second = {
+  ...names,
+  version: "v2",
+  spec: z.object({
+    replicas: z.int(),
+    resources: z
+      .custom<ResourceRequirements>()
+      .meta(builtinSchema("v1/ResourceRequirements"))
+      .optional(),
+  }),
+  status,
+};
+const withV1 = (options: { storage?: boolean; served?: boolean } = {}) =>
+  customResource({
+    ...second,
+    previous: {
+      of: v1,
+      up: ({ spec }) => ({ spec: { replicas: spec.size } }),
+      down: ({ spec: { replicas, ...rest } }) => ({ spec: { size: replicas, ...rest } }),
+      ...options,
+    },
+  });
+const v2 = withV1();
+type Cache = ObjectOf<typeof v2>;
+
+/** Reports the generation that it has seen. Only the first version makes a ConfigMap. */
+const operatorOf = <T extends KubeObject>(of: Collection<T>): Operator<T> => ({
+  of,
+  owns: [builtin("v1/ConfigMap")],
+  async reconcile(cache, { client }) {
+    const { name, namespace, generation } = cache.metadata;
+    if (of.version === "v1")
+      await client.apply("v1/ConfigMap", { metadata: { name } }, { owner: cache });
+    const report = { metadata: { name, namespace }, status: { seen: generation } };
+    await client.apply(of as Collection, report, { subresource: "status" });
+  },
+  async finalize() {},
+});
+
+async function deploy<T extends KubeObject>(
+  cluster: Cluster,
+  operator: Operator<T>,
+): Promise<AsyncDisposable> {
+  const end = new AbortController();
+  const client = await cluster.install(manifestsOf(operator, identity));
+  const running = operate(client, operator, end.signal);
+  return {
+    [Symbol.asyncDispose]() {
+      end.abort();
+      return running;
+    },
+  };
+}
+
+const isCurrent = ({ metadata, status }: Pick<Cache, "metadata" | "status">): boolean =>
+  status?.seen === metadata.generation;
+
+test("a version is added, stored and retired, with managedFields and ownerReferences", async () => {
+  await using cluster = await Cluster.start();
+  const metadata = { name: "a" };
+  {
+    await using _ = await deploy(cluster, operatorOf(v1));
+    await cluster.client.apply(v1, { metadata, spec: { size: 1 } });
+    await cluster.waitFor(v1, "a", isCurrent);
+  }
+  const alone = customResource(second);
+  {
+    await using _ = await deploy(cluster, operatorOf(withV1({ storage: true })));
+    await cluster.client.apply(v1, { metadata, spec: { size: 2 } });
+    expect((await cluster.waitFor(v2, "a", isCurrent)).spec).toEqual({ replicas: 2 });
+    await expect(cluster.apply(alone.crd)).rejects.toThrow("storedVersions");
+  }
+  {
+    await using _ = await deploy(cluster, operatorOf(v2));
+    await cluster.waitFor(
+      CRD,
+      "caches.example.com",
+      (crd) => crd.status?.storedVersions?.join() === "v2",
+    );
+  }
+  await using _ = await deploy(cluster, operatorOf(alone));
+  const { metadata: migrated } = await cluster.waitFor(alone, "a", (cache) =>
+    cache.metadata.managedFields!.every(({ apiVersion }) => apiVersion === "example.com/v2"),
+  );
+  expect(migrated.managedFields!.find(({ manager }) => manager === "kubun")!.fieldsV1).toEqual({
+    "f:spec": { "f:replicas": {} },
+  });
+  await cluster.client.apply(alone, { metadata, spec: { replicas: 3 } }, { force: false });
+  await cluster.waitFor(alone, "a", isCurrent);
+  expect((await cluster.in("v1/ConfigMap").get("a")).metadata.ownerReferences).toMatchObject([
+    { apiVersion: "example.com/v2" },
+  ]);
+  await cluster.in(alone).delete("a");
+  await cluster.waitForDeletion("v1/ConfigMap", "a");
+});
+
+test("an operator without manifests writes its status again after v1 is removed under it", async () => {
+  await using cluster = await Cluster.start();
+  const current = customResource({
+    ...names,
+    version: "v2",
+    spec: z.object({ size: z.int() }),
+    status,
+  });
+  const both = structuredClone(current.crd);
+  both.spec.versions.push({ ...v1.crd.spec.versions[0]!, storage: false });
+  await cluster.apply(both);
+  await cluster.in(v1).create({ metadata: { name: "a" }, spec: { size: 1 } });
+  void operate(cluster.client.named("caches"), operatorOf(current));
+  const { metadata } = await cluster.waitFor(current, "a", isCurrent);
+  expect(metadata.managedFields).toContainEqual(
+    expect.objectContaining({ apiVersion: "example.com/v1" }),
+  );
+
+  await cluster.apply(current.crd);
+  await cluster.waitFor(current, "a", (cache) => !JSON.stringify(cache).includes("example.com/v1"));
+  await cluster.client.apply(current, { metadata: { name: "a" }, spec: { size: 2 } });
+  await cluster.waitFor(current, "a", isCurrent);
+});
+
+test.each([true, false])(
+  "a client of the old version keeps the fields that it cannot see, with storage: %p",
+  async (storage) => {
+    await using cluster = await Cluster.start();
+    await using _ = await deploy(cluster, { of: withV1({ storage }), async reconcile() {} });
+    const resources = { limits: { cpu: "1" } };
+    await cluster.in(v2).create({ metadata: { name: "a" }, spec: { replicas: 1, resources } });
+    const old = await cluster.in(v1).get("a");
+    expect(old.spec).toEqual({ size: 1 });
+    await cluster.in(v1).update({ ...old, spec: { size: 2 } });
+    await cluster.client.apply(v1, { metadata: { name: "a" }, spec: { size: 3 } });
+    await cluster.client.apply(v1, { metadata: { name: "a" }, spec: { size: 4 } });
+    const { spec, metadata } = await cluster.in(v2).get("a");
+    expect(spec).toEqual({ replicas: 4, resources });
+    expect(metadata.annotations).toBeUndefined();
+
+    const annotations = { "operator.kubun.dev/fields-of-v2": "[null, {" };
+    await cluster.in(v1).create({ metadata: { name: "b", annotations }, spec: { size: 1 } });
+    expect((await cluster.in(v2).get("b")).spec).toEqual({ replicas: 1 });
+  },
+);
+
+test("three versions convert through each other", async () => {
+  const v3 = customResource({
+    ...names,
+    version: "v3",
+    spec: z.object({ scale: z.object({ min: z.int(), max: z.int() }) }),
+    previous: {
+      of: v2,
+      up: ({ spec }) => ({ spec: { scale: { min: spec.replicas, max: spec.replicas } } }),
+      down: ({ spec }) => ({ spec: { replicas: spec.scale.min }, status: undefined }),
+    },
+  });
+  await using cluster = await Cluster.start();
+  await using _ = await deploy(cluster, { of: v3, async reconcile() {} });
+  await cluster.in(v3).create({ metadata: { name: "a" }, spec: { scale: { min: 1, max: 5 } } });
+  expect((await cluster.in(v1).patch("a", { spec: { size: 2 } })).spec).toEqual({ size: 2 });
+  expect((await cluster.in(v3).get("a")).spec).toEqual({ scale: { min: 2, max: 5 } });
+});
+
+const guarded: Operator<Cache> = {
+  of: v2,
+  default(cache, { user }) {
+    cache.metadata.labels = { "example.com/author": user.username!, ...cache.metadata.labels };
+  },
+  validate({ spec }, { old }) {
+    if (spec.replicas === 13) throw new Error("unlucky");
+    if (old && spec.replicas < old.spec.replicas) return "replicas cannot shrink";
+  },
+  async reconcile() {},
+};
+
+test.each([
+  ["this process", () => Cluster.start()],
+  ["a child process", async () => Reflect.construct(Cluster, [await startBackend({})]) as Cluster],
+])("validate and default see every version, in a cluster in %s", async (_, start) => {
+  await using cluster = await start();
+  const caches = cluster.in(v1);
+  {
+    await using _ = await deploy(cluster, guarded);
+    const { metadata } = await caches.create({ metadata: { name: "a" }, spec: { size: 2 } });
+    expect(metadata.labels).toEqual({ "example.com/author": "kubernetes-admin" });
+    await expect(caches.patch("a", { spec: { size: 1 } })).rejects.toThrow(
+      "replicas cannot shrink",
+    );
+    await expect(caches.patch("a", { spec: { size: 13 } })).rejects.toThrow(
+      "validate failed: Error: unlucky",
+    );
+  }
+  await expect(caches.patch("a", { spec: { size: 3 } })).rejects.toThrow("no running operator");
+});
+
+test("an object that is older than a rule can still be finalized", async () => {
+  await using cluster = await Cluster.start();
+  await cluster.apply(v1.crd);
+  await cluster.in(v1).create({ metadata: { name: "a" }, spec: { size: 1 } });
+  await using _ = await deploy(cluster, { ...operatorOf(v1), validate: () => "never" });
+  await cluster.waitFor(v1, "a", isCurrent);
+  await cluster.in(v1).delete("a");
+  await cluster.waitForDeletion(v1, "a");
+});
+
+test("a webhook for pods lets the operator's own pods start, under the restricted profile", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, simulated: true });
+  const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
+  await cluster.in("v1/Namespace").create({ metadata: { name: "ops", labels } });
+  const operator = { of: builtin("v1/Pod"), validate: () => "never", async reconcile() {} };
+  await cluster.apply(manifestsOf(operator, { ...identity, certificateSecret: undefined }));
+  await cluster.waitFor("apps/v1/Deployment", "caches", "Available", { namespace: "ops" });
+  const pod = { metadata: { name: "caches" }, spec: { containers: [{ name: "a", image: "a" }] } };
+  await expect(cluster.in("v1/Pod", "default").create(pod)).rejects.toThrow(
+    "failed calling webhook",
+  );
+});
+
+test("a missing permission fails the test, and the error says what to declare", async () => {
+  await using cluster = await Cluster.start();
+  const operator: Operator<ObjectOf<typeof v1>> = {
+    of: v1,
+    reconcile: async (_, { client }) => void (await client.in("v1/Secret").list()),
+  };
+  const client = await cluster.install(manifestsOf(operator, identity));
+  expect(client.namespace).toBe("ops");
+  await cluster.in(v1).create({ metadata: { name: "a" }, spec: { size: 1 } });
+  await expect(operate(client, operator)).rejects.toThrow(
+    'permissions: [{ of: builtin("v1/Secret"), verbs: ["list"] }]',
+  );
+  await expect(operate(client.named("other"), operator)).rejects.toThrow("the same name");
+
+  const permissions = [{ of: builtin("v1/Secret"), verbs: ["list"] }];
+  await cluster.install(manifestsOf({ ...operator, permissions }, identity));
+  await client.in("v1/Secret").list();
+});
+
+test("the rules grant only what the definition needs", () => {
+  const operator = { ...guarded, namespace: "team", owns: [builtin("apps/v1/Deployment")] };
+  const rules = manifestsOf(operator, identity).items.flatMap((item) =>
+    ((item as { rules?: Record<string, string[]>[] }).rules ?? []).map(
+      ({ resources, resourceNames = [], verbs }) =>
+        [item.metadata.namespace ?? "*", resources, ...resourceNames, verbs].join(" "),
+    ),
+  );
+  expect(rules).toEqual([
+    "team caches get,list,watch,patch",
+    "team caches/status patch",
+    "team caches/finalizers update",
+    "team deployments get,list,watch,create,patch",
+    "team events create,patch",
+    "ops secrets caches-webhooks list,watch,patch",
+    "ops leases create",
+    "ops leases caches get,update",
+    "* mutatingwebhookconfigurations caches.ops list,watch,patch",
+    "* validatingwebhookconfigurations caches.ops list,watch,patch",
+    "* customresourcedefinitions caches.example.com list,watch,patch",
+  ]);
+});
+
+test("a spec embeds built-in types with their validation", async () => {
+  const template = z.custom<PodTemplateSpec>().meta(builtinSchema("v1/PodTemplateSpec"));
+  const of = customResource({ ...names, version: "v1", spec: z.object({ template }) });
+  await using cluster = await Cluster.start();
+  await cluster.apply(of.crd);
+  const create = (cpu: string) => {
+    const container = { name: "a", ports: [{ containerPort: 80 }], resources: { limits: { cpu } } };
+    const pod = { metadata: { labels: { a: "b" } }, spec: { containers: [container] } };
+    return cluster.in(of).create({ metadata: { name: "a" }, spec: { template: pod } });
+  };
+  await expect(create("lots")).rejects.toThrow("containers[0].resources.limits.cpu");
+  expect((await create("500m")).spec.template).toMatchObject({
+    metadata: { labels: { a: "b" } },
+    spec: {
+      containers: [{ ports: [{ protocol: "TCP" }], resources: { limits: { cpu: "500m" } } }],
+    },
+  });
+  expect(() => builtinSchema("PodSpec")).toThrow("did you mean v1/PodSpec?");
+  const spec = z.object({ a: z.custom<string>() });
+  expect(() => customResource({ ...names, version: "v1", spec })).toThrow("spec.a");
+});
+
+test("a failed reconcile and a failed finalize each leave one Warning Event", async () => {
+  await using cluster = await Cluster.start();
+  await using _ = await deploy(cluster, {
+    of: v1,
+    reconcile: () => Promise.reject(new Error("no disk")),
+    finalize: () => Promise.reject(new Error("still in use")),
+  });
+  const events = async () =>
+    (await cluster.in("v1/Event").list({ fieldSelector: "involvedObject.name=a" })).items.map(
+      ({ type, reason, message, count }) => `${type} ${reason} ${message} ${count}`,
+    );
+  await cluster.in(v1).create({ metadata: { name: "a" }, spec: { size: 1 } });
+  await cluster.clock.advance(60_000);
+  await cluster.in(v1).delete("a");
+  await eventually(async () =>
+    expect(await events()).toEqual([
+      "Warning ReconcileFailed no disk 1",
+      "Warning FinalizeFailed still in use 1",
+    ]),
+  );
+});
+
+test("three idle days cost a few writes, and a daily requeueAfter runs three times", async () => {
+  await using cluster = await Cluster.start();
+  let calls = 0;
+  await using _ = await deploy(cluster, {
+    of: v2,
+    async reconcile() {
+      calls++;
+      return { requeueAfter: DAY };
+    },
+  });
+  const revision = async () =>
+    Number((await cluster.in("v1/Secret").list()).metadata.resourceVersion);
+  await cluster.in(v2).create({ metadata: { name: "a" }, spec: { replicas: 1 } });
+  await eventually(() => expect(calls).toBe(1));
+  const before = await revision();
+  await cluster.clock.advance(3 * DAY + 1000);
+  expect(calls).toBe(4);
+  expect((await revision()) - before).toBeLessThan(20);
+});
+
+test("an operator that cannot renew its Lease loses it during an advance", async () => {
+  await using cluster = await Cluster.start();
+  const operator = { of: v1, async reconcile() {} };
+  const running = operate(await cluster.install(manifestsOf(operator, identity)), operator);
+  const failure = running.catch(String);
+  await cluster.clock.advance(DAY);
+  await cluster.faults.add({ type: "error", resources: ["leases"] });
+  await cluster.clock.advance(60_000);
+  expect(await failure).toContain("lost the leader election");
+});
