@@ -39,6 +39,8 @@ export interface StartOptions
   clock: OffsetClock;
   /** The keys of a cluster that restarts. By default, new keys are generated. */
   pki?: PlanePki | undefined;
+  /** How many simulated nodes a cluster that restarts has already created. */
+  createdNodes?: number | undefined;
 }
 
 /** @throws RangeError if the options for nodes are invalid */
@@ -87,6 +89,7 @@ export abstract class PortableBackend implements BaseBackend {
           transport,
           clock,
           simulatedNodes,
+          createdNodes: this.#options.createdNodes,
           stages,
           strict,
           skipSimulatedWebhooks: this.#options.skipSimulatedWebhooks,

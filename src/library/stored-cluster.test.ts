@@ -43,6 +43,16 @@ test("objects, tokens, the time and stopped nodes survive a crash", async () => 
   await after.waitFor("v1/Node", "simulated-1", "Ready");
 });
 
+test("a deleted node stays deleted after a restart, and a larger count adds only new nodes", async () => {
+  const storage = new MapStorage();
+  await using before = await Cluster.start({ nodes: 2, simulated: true, storage });
+  await before.in("v1/Node").delete("simulated-1");
+  await before.stop();
+  await using after = await Cluster.start({ nodes: 3, simulated: true, storage });
+  const { items } = await after.in("v1/Node").list();
+  expect(items.map(({ metadata }) => metadata.name)).toEqual(["simulated-0", "simulated-2"]);
+});
+
 test("while the storage fails, writes fail and reads work, and afterwards both work", async () => {
   const storage = new MapStorage();
   await using cluster = await Cluster.start({ storage });

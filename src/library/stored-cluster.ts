@@ -26,9 +26,14 @@ interface Metadata {
   pki: PlanePki;
   /** The milliseconds by which the clock has been advanced. */
   clockOffset: number;
+  /** Set once the simulated nodes exist, so that a restart does not bring back a deleted one. */
+  createdNodes?: number | undefined;
 }
 
-export interface StoredCluster extends Pick<StartOptions, "spec" | "store" | "clock" | "pki"> {
+export interface StoredCluster
+  extends Pick<StartOptions, "spec" | "store" | "clock" | "pki" | "createdNodes"> {
+  /** Stores how many simulated nodes the start has created. */
+  recordNodes(count: number): Promise<void>;
   /** Finishes the pending writes, and closes the storage. Idempotent. */
   close(): Promise<void>;
 }
@@ -112,10 +117,11 @@ export async function openStoredCluster(
     const spec = stored ? restartSpec(options, stored.settings) : specOf(options);
     const settings = settingsOf(spec);
     const pki = stored?.pki ?? newPki();
+    let createdNodes = stored?.createdNodes;
     const committer = new Committer(
       storage,
       state,
-      (): Metadata => ({ settings, pki, clockOffset: clock.offset }),
+      (): Metadata => ({ settings, pki, clockOffset: clock.offset, createdNodes }),
     );
     const clock: OffsetClock = new StoredClock(committer, stored?.clockOffset ?? 0);
     const commit: Commit = async (command, apply) => {
@@ -127,7 +133,12 @@ export async function openStoredCluster(
       return committer.commit(command, apply);
     };
     const store = new MemoryStore(undefined, state, commit);
-    return { spec, store, clock, pki, close: () => committer.close() };
+    const recordNodes = async (count: number): Promise<void> => {
+      if (count === (createdNodes ?? 0)) return;
+      createdNodes = count;
+      await committer.saveMetadata();
+    };
+    return { spec, store, clock, pki, createdNodes, recordNodes, close: () => committer.close() };
   } catch (error) {
     await storage.close();
     throw error;

@@ -108,11 +108,14 @@ export async function startWebBackend(
       store: new MemoryStore(),
       clock: new OffsetClock(),
     }).start();
-  const { close, ...stored } = await openStoredCluster(storage, specOptions, limits);
+  const { close, recordNodes, ...stored } = await openStoredCluster(storage, specOptions, limits);
+  let backend: FetchBackend | undefined;
   try {
-    return await new FetchBackend({ ...simulation, ...stored }, close).start();
+    backend = await new FetchBackend({ ...simulation, ...stored }, close).start();
+    await recordNodes(nodes);
+    return backend;
   } catch (error) {
-    await close();
+    await (backend ? backend.stop() : close());
     throw error;
   }
 }

@@ -250,6 +250,16 @@ spec: {podSelector: {}}`;
     expect(await page.evaluate<string>("document.body.innerText")).not.toContain("History");
   });
 
+  test("offline, does not bring back a deleted node on a reload", async () => {
+    await user.navigate("#/nodes/-/simulated-2");
+    await user.clickAndConfirm("Delete");
+    await user.navigate("#/playground");
+    await reload(page);
+    await user.navigate("#/nodes");
+    await page.waitForText("simulated-1");
+    expect(await page.innerText(".rows")).not.toContain("simulated-2");
+  });
+
   test("does not let the cluster call a webhook", async () => {
     let connections = 0;
     using webhook = Bun.listen({

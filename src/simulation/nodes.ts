@@ -109,13 +109,17 @@ export async function setNodesApart(api: ApiTransport, taintText: string): Promi
   });
 }
 
-/** Creates and deletes simulated nodes until there are `count`. */
+/**
+ * Creates and deletes simulated nodes until there are `count`.
+ * @param created how many an earlier start has created. Those of them that were deleted stay away.
+ */
 export async function ensureNodes(
   api: ApiTransport,
   existingNodes: Iterable<core.Node>,
   count: number,
   template: NodeTemplate,
   now: string,
+  created = 0,
 ): Promise<void> {
   const existingIndexes = new Set<number>();
   const surplus: string[] = [];
@@ -132,7 +136,9 @@ export async function ensureNodes(
     );
     if (index < count && differs) outdated.push(name);
   }
-  const missing = Array.from({ length: count }, (_, i) => i).filter((i) => !existingIndexes.has(i));
+  const missing = Array.from({ length: count }, (_, i) => i).filter(
+    (i) => i >= created && !existingIndexes.has(i),
+  );
   await inParallel(missing, async (i) => {
     await api.create(nodes, newNode(i, template, now)).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;

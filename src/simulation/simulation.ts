@@ -43,6 +43,8 @@ export interface SimulationOptions extends Partial<Settings<typeof simulationOpt
   strict?: boolean | undefined;
   /** Whether the admission webhooks on those nodes are skipped. Undefined changes no node. */
   skipSimulatedWebhooks?: boolean | undefined;
+  /** How many of those nodes an earlier start has created. They are not created again. */
+  createdNodes?: number | undefined;
   onStartCheck?: StartCheckListener | undefined;
   /** Milliseconds from a pod's creation until its node first looks at it. Default 0. */
   podStartDelay?: number | undefined;
@@ -179,6 +181,7 @@ export class Simulation implements Component {
       simulatedNodes,
       nodeTemplate,
       timestamp(this.#clock.now()),
+      this.#options.createdNodes,
     );
     this.#leases.start();
     this.#queueReload();
