@@ -41,7 +41,9 @@ export const FORWARDS_PATH = "/console/forwards";
 
 export interface ForwardRequest {
   namespace: string;
-  pod: string;
+  /** Exactly one of the two. A Service leads to one of its ready pods. */
+  pod?: string | undefined;
+  service?: string | undefined;
   port: number;
   /**
    * The port to listen on at 127.0.0.1. Defaults to `defaultLocalPort(port)`, or to any free port

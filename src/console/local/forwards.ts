@@ -4,6 +4,7 @@ import { LocalForward } from "../../rpc/remotecommand/local-forward.ts";
 import { dialPortForward, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
 import type { PortForward } from "../../rpc/remotecommand/portforward-client.ts";
 import { defaultLocalPort, type Forward, type ForwardRequest } from "../protocol.ts";
+import { type Backend, serviceBackends } from "./service-backends.ts";
 import type { UpstreamRequestBuilder } from "./upstream.ts";
 
 const isPort = (value: unknown): boolean =>
@@ -15,12 +16,12 @@ const isName = (value: unknown): boolean =>
  * Parses a JSON request body. Throws an Error with a user-facing message if the request is invalid.
  */
 export function parseForwardRequest(text: string): ForwardRequest {
-  const { namespace, pod, port, localPort } = JSON.parse(text) as ForwardRequest;
-  if (!isName(namespace) || !isName(pod))
-    throw new Error("A port forward needs the names of a namespace and a pod.");
+  const { namespace, pod, service, port, localPort } = JSON.parse(text) as ForwardRequest;
+  if (!isName(namespace) || !isName(pod ?? service) || (pod && service))
+    throw new Error("A port forward needs the names of a namespace, and a pod or a Service.");
   if (!isPort(port) || !(localPort === undefined || isPort(localPort)))
     throw new Error("A port must be a number from 1 to 65535.");
-  return { namespace, pod, port, localPort };
+  return { namespace, pod, service, port, localPort };
 }
 
 /** Returns the bound port. Falls back to a free port only if the user did not choose one. */
@@ -62,9 +63,10 @@ export class PortForwardManager implements Disposable {
 
   /** Throws if the API server rejects the forward, or the local port is in use. */
   async add(request: ForwardRequest): Promise<Forward> {
-    (await this.#dial(request)).close();
+    const dial = this.#dialer(request);
+    (await dial()).close();
     const local = new LocalForward({
-      dial: () => this.#dial(request),
+      dial,
       port: request.port,
       onConnected() {
         forward.problem = undefined;
@@ -92,7 +94,20 @@ export class PortForwardManager implements Disposable {
     for (const localPort of this.#open.keys()) this.remove(localPort);
   }
 
-  async #dial({ namespace, pod }: ForwardRequest): Promise<PortForward> {
+  /** The connections to a Service go to one pod while that is ready, and then to another. */
+  #dialer({ namespace, pod, service, port }: ForwardRequest): () => Promise<PortForward> {
+    if (pod) return () => this.#dial(namespace, pod);
+    let last: Backend | undefined;
+    return async () => {
+      const backends = await serviceBackends(this.#upstream, namespace, service!, port);
+      const backend = backends.find((one) => one.pod === last?.pod) ?? backends[0]!;
+      last = backend;
+      const tunnel = await this.#dial(namespace, backend.pod);
+      return { ...tunnel, connect: () => tunnel.connect(backend.port) };
+    };
+  }
+
+  async #dial(namespace: string, pod: string): Promise<PortForward> {
     const url = `/api/v1/namespaces/${namespace}/pods/${pod}/portforward`;
     const { origin, path, tls, headers } = await this.#upstream({ url, headers: {} });
     return dialPortForward({ url: origin + path, tls, headers: Object.fromEntries(headers) }).catch(

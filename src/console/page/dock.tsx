@@ -62,13 +62,13 @@ export function Dock() {
     ...items("Unsaved", useSharedState(drafts)),
     ...items("Terminal", useSharedState(terminals)),
     ...useSharedState(forwards).map((forward) => {
-      const { localPort, pod, port, problem } = forward;
+      const { localPort, pod, service, port, problem } = forward;
       const stop = () =>
         stopForward(forward).catch(({ message }: Error) => toast.set({ text: message }));
       return (
         <Item key={localPort} label={`Stop forwarding port ${localPort}`} close={stop}>
           <ExternalLink href={`http://127.0.0.1:${localPort}/`}>127.0.0.1:{localPort}</ExternalLink>{" "}
-          → {pod}:{port} {problem && <span role="alert">{problem}</span>}
+          → {pod ?? `Service ${service}`}:{port} {problem && <span role="alert">{problem}</span>}
         </Item>
       );
     }),

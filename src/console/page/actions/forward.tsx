@@ -2,36 +2,11 @@
 // `kubectl port-forward` to a pod or a Service.
 import { useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
-import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import { startForward } from "../client/forwards.ts";
-import { list } from "../client/objects.ts";
-import { readyEndpoints, SERVICE_NAME_LABEL } from "../model/endpoints.ts";
 import type { ActionProps } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
 const isTcp = ({ protocol = "TCP" }: { protocol?: string }): boolean => protocol === "TCP";
-
-/**
- * Resolves a Service port to a ready backend pod and its target port, using the Service's
- * EndpointSlices.
- */
-async function backendOf(
-  { metadata, spec }: core.Service,
-  number: number,
-): Promise<{ pod: string; port: number }> {
-  const servicePort = spec?.ports?.find((one) => one.port === number && isTcp(one));
-  if (!servicePort) throw new Error(`The Service has no TCP port ${number}.`);
-  const path = `/apis/discovery.k8s.io/v1/namespaces/${metadata.namespace}/endpointslices`;
-  for (const slice of await list<discovery.EndpointSlice>(path, {
-    labelSelector: `${SERVICE_NAME_LABEL}=${metadata.name}`,
-  })) {
-    const port = slice.ports?.find(({ name = "" }) => name === (servicePort.name ?? ""))?.port;
-    const pod = readyEndpoints(slice).find(({ targetRef }) => targetRef?.kind === "Pod")?.targetRef
-      ?.name;
-    if (port && pod) return { pod, port };
-  }
-  throw new Error("The Service has no ready pod.");
-}
 
 export function Forward(action: ActionProps<core.Pod | core.Service>) {
   const { kind, object } = action;
@@ -45,15 +20,13 @@ export function Forward(action: ActionProps<core.Pod | core.Service>) {
   const [port, setPort] = useState(String(declared[0] ?? ""));
   const [local, setLocal] = useState("");
   const run = async () => {
-    const target = service
-      ? await backendOf(service, Number(port))
-      : { pod: name, port: Number(port) };
     const { localPort } = await startForward({
       namespace,
-      ...target,
+      [service ? "service" : "pod"]: name,
+      port: Number(port),
       localPort: local ? Number(local) : undefined,
     });
-    return `Forwarding 127.0.0.1:${localPort} to ${target.pod}:${target.port}.`;
+    return `Forwarding 127.0.0.1:${localPort} to ${name}:${port}.`;
   };
   const portField = { type: "number", min: 1, max: 65_535 } as const;
   return (
