@@ -6,6 +6,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { openSocket } from "../client/api.ts";
 import { SharedState } from "../client/shared.ts";
 import { palette } from "../model/ansi.ts";
+import { splitCommand } from "../model/command.ts";
 import type { DockItem } from "../ui/open-work.ts";
 import { linkTo, withQuery } from "../ui/route.ts";
 
@@ -63,13 +64,14 @@ export class TerminalSession implements DockItem {
     this.#onClosed = onClosed;
     this.#terminal.loadAddon(this.#fit);
     const query = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
-    for (const word of command.trim() ? command.split(" ").filter(Boolean) : shellCommand)
+    for (const word of command.trim() ? splitCommand(command)! : shellCommand)
       query.append("command", word);
     this.#socket = openSocket(
       `/api/v1/namespaces/${namespace}/pods/${name}/exec?${query}`,
       "v5.channel.k8s.io",
     );
     this.#connect();
+    this.#acceptInsertedText();
   }
 
   /** Shows the terminal in `box`. Returns a function that removes the terminal from the DOM. */
@@ -96,6 +98,26 @@ export class TerminalSession implements DockItem {
     this.exitMessage.set("The terminal was closed.");
     this.#onClosed();
   };
+
+  /**
+   * In screen reader mode, xterm.js drops text that comes without a key press, as from dictation or
+   * an emoji picker.
+   */
+  #acceptInsertedText(): void {
+    /** Whether xterm.js sends the next input itself. Key code 229 is that of an input method. */
+    let isFromKey = false;
+    const listeners = {
+      keydown: ({ keyCode }: KeyboardEvent) => (isFromKey = keyCode === 229),
+      keypress: () => (isFromKey = true),
+      keyup: () => (isFromKey = false),
+      input: ({ inputType, data }: InputEvent) => {
+        if (inputType === "insertText" && data && !isFromKey) this.#terminal.input(data);
+        isFromKey = false;
+      },
+    };
+    for (const [type, listener] of Object.entries(listeners))
+      this.#element.addEventListener(type, listener as unknown as EventListener, true);
+  }
 
   #connect(): void {
     const [socket, terminal] = [this.#socket, this.#terminal];

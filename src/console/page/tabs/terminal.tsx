@@ -3,6 +3,7 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { useSharedState } from "../client/shared.ts";
+import { splitCommand } from "../model/command.ts";
 import { terminals } from "../ui/open-work.ts";
 import { setQuery, useRoute } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
@@ -37,6 +38,7 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
     names[0]!;
   const key = keyOf(pod, container);
   const [restarts, setRestarts] = useState(0);
+  const [isUnclosed, setUnclosed] = useState(false);
   const session = useMemo(
     () =>
       (terminals.value.get(key) as TerminalSession | undefined) ?? startSession(pod, container, ""),
@@ -59,6 +61,9 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
    * commands.
    */
   const run = (command: string) => {
+    const isComplete = splitCommand(command) !== undefined;
+    setUnclosed(!isComplete);
+    if (!isComplete) return;
     startSession(pod, container, command);
     setRestarts(restarts + 1);
   };
@@ -88,6 +93,7 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
             onChange={(event) => run(event.currentTarget.value)}
           />
         </label>
+        {isUnclosed && <span role="alert">The command ends within a quote or an escape.</span>}
         {exitMessage && (
           <>
             <span role="alert">{exitMessage}</span>
