@@ -19,6 +19,7 @@ interface Metadata {
   name?: string;
   namespace?: string;
   creationTimestamp?: string;
+  deletionTimestamp?: string;
   resourceVersion?: string;
   labels?: Record<string, string>;
 }
@@ -67,6 +68,7 @@ function rowOf(
     namespace,
     createdAt: Date.parse(creationTimestamp),
     receivedAt: backend.now(),
+    isTerminating: Boolean(metadata.deletionTimestamp),
     cells,
     labels,
   };

@@ -20,6 +20,8 @@ export interface Row {
   createdAt: number;
   /** When the row was received, in milliseconds since the epoch. */
   receivedAt: number;
+  /** The deletion was requested, and waits for something. */
+  isTerminating?: boolean;
   cells: readonly unknown[];
 }
 

@@ -26,6 +26,11 @@ const WIDTH_SAMPLE_ROWS = 300;
 
 /** The width in `ch`, including the gap after the checkbox. */
 const CHECKBOX_WIDTH = 3;
+const BADGE_WIDTH = 14;
+
+/** Only some kinds have a column that shows a pending deletion. */
+const needsBadge = ({ isTerminating, cells }: Row): boolean =>
+  isTerminating === true && !cells.includes("Terminating");
 
 const phone = matchMedia("(max-width: 40rem)");
 
@@ -101,7 +106,7 @@ export function Rows({
           ({ column, i }) =>
             0.9 * widthOf(column, i, rows) +
             (column.name === "Status" ? 6 : 3.5) +
-            (i === 0 ? CHECKBOX_WIDTH : 0),
+            (i === 0 ? CHECKBOX_WIDTH + (rows.some(needsBadge) ? BADGE_WIDTH : 0) : 0),
         )
         .map((width, n) =>
           isPhone && n === 0 ? `min(${width}ch, 52vw)` : `minmax(${width}ch, ${width}fr)`,
@@ -131,7 +136,7 @@ export function Rows({
   const linkOf = ({ namespace, name }: Row) => linkTo(kind.id, namespace, name);
 
   const moveSelection = (step: number) => {
-    const next = Math.max(0, Math.min(rows.length - 1, rows.indexOf(selection.current()!) + step));
+    const next = selection.indexAfter(step);
     selection.setCurrent(rows[next]);
     box.current!.focus();
     const { scrollTop, clientHeight } = box.current!;
@@ -146,8 +151,9 @@ export function Rows({
     if (isOnControl && (key === "Enter" || key === " ")) return false;
     const page = Math.floor(box.current!.clientHeight / ROW_HEIGHT) - 2;
     const step = stepsOf(page, rows.length)[key];
+    const row = selection.current();
     if (step) moveSelection(step);
-    else if (key === "Enter") location.hash = linkOf(selection.current()!);
+    else if (key === "Enter" && row) location.hash = linkOf(row);
     else return selection.handleKey(key);
     return true;
   });
@@ -253,11 +259,13 @@ function Cells({
           tabIndex={-1}
           aria-label={`Select ${row.name}`}
           checked={selection.isMarked(row)}
-          onChange={(event) => selection.mark([row], event.currentTarget.checked)}
+          // The row renders on its own click, which would reset the box before a change event.
+          onClick={(event) => selection.mark([row], event.currentTarget.checked)}
         />
         <a href={link} tabIndex={-1}>
           {name!.column.textOf(row, now)}
         </a>
+        {needsBadge(row) && <span class="badge busy">Terminating</span>}
       </div>
       {others.map(({ column, i }) => {
         const text = column.textOf(row, now);

@@ -12,8 +12,13 @@ import { keyLabel } from "../ui/keys.ts";
 import { toast } from "../ui/open-work.ts";
 
 export interface Selection {
-  /** Returns the highlighted row, which defaults to the first row. */
+  /**
+   * Returns the highlighted row, which defaults to the first. If it leaves the list there is none,
+   * so that a key that was meant for it does not act on another.
+   */
   current(): Row | undefined;
+  /** Returns the index that is `step` rows below the highlighted row, or below the gap it left. */
+  indexAfter(step: number): number;
   setCurrent(row: Row | undefined): void;
   isMarked(row: Row): boolean;
   /**
@@ -36,6 +41,9 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   const uids = useRef<{ current?: string | undefined; marked: Set<string> }>({
     marked: new Set(),
   }).current;
+  const index = uids.current ? rows.findIndex(({ uid }) => uid === uids.current) : 0;
+  const lastIndex = useRef(0);
+  if (index >= 0) lastIndex.current = index;
   const [, render] = useReducer<number, void>((n) => n + 1, 0);
   const [dialog, setDialog] = useState<ComponentChildren>();
   const close = () => setDialog(undefined);
@@ -43,7 +51,12 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
     setDialog(<RowActions kind={kind} row={row} action={action} close={close} />);
   const selection: Selection = {
     dialog,
-    current: () => (uids.current && rows.find(({ uid }) => uid === uids.current)) || rows[0],
+    current: () => (uids.current ? rows.find(({ uid }) => uid === uids.current) : rows[0]),
+    indexAfter(step) {
+      const row = selection.current();
+      const from = row ? rows.indexOf(row) : lastIndex.current - Number(step > 0);
+      return Math.max(0, Math.min(rows.length - 1, from + step));
+    },
     setCurrent(row) {
       uids.current = row?.uid;
       render();
@@ -71,12 +84,15 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
     },
     handleKey(key) {
       const row = selection.current();
-      if (!row || dialog) return false;
+      if (dialog) return false;
       const action = actionForKey(kind, key);
-      if (action && deleteKeys.includes(key)) selection.confirmDelete();
+      const hasMarked = selection.marked().length > 0;
+      if (action && deleteKeys.includes(key) && (row || hasMarked)) selection.confirmDelete();
+      else if (key === "Escape" && hasMarked) selection.mark(rows, false);
+      // The key is used up, or the browser would take Ctrl+D for a bookmark.
+      else if (!row) return action !== undefined;
       else if (action || key === "a") open(row, action);
       else if (key === " ") selection.mark([row], !selection.isMarked(row));
-      else if (key === "Escape" && selection.marked().length > 0) selection.mark(rows, false);
       else return followShortcut(key, kind, row.namespace, row.name);
       return true;
     },

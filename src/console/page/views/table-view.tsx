@@ -89,6 +89,7 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
   const [visibleColumns, setVisibleColumns] = useColumns(kind, columns);
   const createForbidden = usePermissions(kind, [create], namespace)(create);
   const selection = useSelection(kind, rows);
+  useLayoutEffect(() => selection.setCurrent(undefined), [kind, namespace, filter]);
   const sortBy = ({ column, descending }: Sorting) =>
     setQuery({ sort: `${descending ? "-" : ""}${columns[column]!.name}` });
   const list = { kind, columns, visibleColumns, rows, sorting, sort: sortBy, now };
