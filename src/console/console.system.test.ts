@@ -105,6 +105,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("Cluster dev");
     for (const [token, then] of [
       ["wrong", "The token is not valid"],
+      ["ann…", "A token cannot contain “…”"],
       ["ann-1", "Overview"],
     ] as const) {
       await user.fill("#token", token);
@@ -177,13 +178,12 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await s.call("GET", `${maps}/settings`)).body.data).toEqual({ color: "green" });
   });
 
-  test("an edit is merged with a concurrent change, and must be reviewed again", async () => {
+  test("an edit is merged with a concurrent change", async () => {
     const path = "/api/v1/namespaces/default/configmaps/settings";
     await select("green");
     await type("blue");
     await s.call("PATCH", path, { data: { size: "large" } }, "application/merge-patch+json");
     await press("Control+Enter");
-    await shows("The object changed while you were editing.");
     await shows("+   color: blue");
     await press("Control+Enter");
     await shows("Applied.");
@@ -413,6 +413,7 @@ items:
     await page.reload();
     await user.click("Services");
     await hashIs("#/services?namespace=default");
+    await user.click(page.locator("#sidebar summary", { hasText: "Configuration" }));
     await user.click("ConfigMaps");
     await hashIs(list);
     await go("#/pods");
@@ -507,7 +508,7 @@ items:
     await page.until("document.querySelector('dialog input').value === '1'");
     await user.fill("dialog input", "0");
     await user.click("Scale");
-    await shows("Scaled to 0 replicas.");
+    await shows("Set to 0 replicas.");
     expect(
       await page.evaluate<string>(
         `[...document.querySelectorAll("button:disabled")].map((b) => b.textContent).join()`,
@@ -590,7 +591,7 @@ items:
     await page.until("document.querySelector('dialog [type=submit]').disabled");
     await page.check("[name=force]");
     await user.click("Drain");
-    await shows("Retrying: Cannot evict pod");
+    await shows("Retrying: The disruption budget one needs 1 healthy pods");
     expect(await isCordoned()).toBe(true);
     await s.call("DELETE", `${budgets}/one`);
     await shows("Drained: 1 pod evicted.");

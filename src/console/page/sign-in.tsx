@@ -11,11 +11,17 @@ export interface SignInProps {
   isLocal?: boolean;
 }
 
-export function SignIn({ onSignIn, problem, isLocal }: SignInProps) {
+export function SignIn({ onSignIn, problem: refusal, isLocal }: SignInProps) {
   const [value, setValue] = useState("");
   const [busy, setBusy] = useState(false);
+  // A browser cannot put such a character in a header.
+  const [foreign] = /[^ -~]/u.exec(value.trim()) ?? [];
+  const problem = foreign
+    ? `A token cannot contain “${foreign}”. It may have been shortened: copy all of it again.`
+    : refusal;
   const submit = async (event: Event) => {
     event.preventDefault();
+    if (foreign) return;
     setBusy(true);
     await onSignIn(value.trim());
     setBusy(false);

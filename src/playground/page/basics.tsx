@@ -3,8 +3,8 @@
 import type * as apps from "../../api/gen/apps/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
-import { patch } from "../../console/page/actions/action.ts";
-import { getJson, sendJson } from "../../console/page/client/api.ts";
+import { getJson } from "../../console/page/client/api.ts";
+import { create, patch } from "../../console/page/client/write.ts";
 import { revisionsOf } from "../../console/page/model/rollout.ts";
 import { OperationButton } from "./controls.tsx";
 import { useWatchedList } from "./watched-list.ts";
@@ -66,13 +66,13 @@ const steps: readonly Step[] = [
   {
     title: "Deploy an app",
     command: `kubectl create deployment ${NAME} --image=${IMAGE}`,
-    run: () => sendJson("POST", `${APPS}/deployments`, newDeployment),
+    run: () => create(`${APPS}/deployments`, newDeployment),
     isDone: ({ deployment }) => deployment !== undefined,
   },
   {
     title: "Expose it",
     command: `kubectl expose deployment ${NAME} --port=8080`,
-    run: () => sendJson("POST", SERVICES, newService),
+    run: () => create(SERVICES, newService),
     isDone: ({ service }) => service !== undefined,
   },
   {

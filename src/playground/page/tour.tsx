@@ -1,7 +1,7 @@
 /** @jsxImportSource preact */
 // Four steps that show rescheduling. The suggested step follows from the cluster's state, so it
 // survives a reload.
-import { patch } from "../../console/page/actions/action.ts";
+import { patch } from "../../console/page/client/write.ts";
 import { conditionOf } from "../../console/page/model/health.ts";
 import { isStopped } from "../model/node-outage.ts";
 import { advanceMinutes, OperationButton } from "./controls.tsx";

@@ -18,8 +18,9 @@ import type { TestApiServer } from "../../../testing/api-server.ts";
 export async function startKubelet(
   s: TestApiServer,
   body: string | Uint8Array = "first\nsecond\n",
-): Promise<AsyncDisposable & { urls: string[] }> {
+): Promise<AsyncDisposable & { urls: string[]; commands: string[][] }> {
   const urls: string[] = [];
+  const commands: string[][] = [];
   const kubelet = createServer({
     ...s.pki.leaf({ name: "kubelet", commonName: "system:node:n", hosts: ["127.0.0.1"] }),
   });
@@ -33,6 +34,7 @@ export async function startKubelet(
       return acceptPortForward(upgrade, (_, stream) => copy(stream.readable, stream));
     const session = await acceptExec(upgrade, execStreams(queryOf(upgrade)));
     if (!session) return;
+    commands.push(queryOf(upgrade).getAll("command"));
     for await (const chunk of session.stdin ?? [])
       await session.stdout?.write(Buffer.concat([Buffer.from("got "), chunk]));
     await session.stderr?.write(
@@ -58,6 +60,7 @@ export async function startKubelet(
   await s.call("POST", "/api/v1/namespaces/default/pods", pod);
   return {
     urls,
+    commands,
     async [Symbol.asyncDispose]() {
       kubelet.closeAllConnections();
       await new Promise((resolve) => kubelet.close(resolve));

@@ -1,6 +1,6 @@
 /** @jsxImportSource preact */
 // The buttons that change an object.
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { hasLocalSession } from "../client/api.ts";
@@ -8,15 +8,15 @@ import { type Permission, usePermissions } from "../client/permissions.ts";
 import { isFinished } from "../model/health.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel, useKeys } from "../ui/keys.ts";
+import { lazy } from "../ui/lazy.tsx";
 import { toast } from "../ui/open-work.ts";
 import type { TabProps } from "../ui/tab.ts";
-import { type ActionDialog, type ActionProps, objectPath, patch } from "./action.ts";
+import { type ActionDialog, type ActionProps, patchObject } from "./action.ts";
 import { Debug } from "./debug.tsx";
 import { Delete } from "./delete.tsx";
 import { Confirm } from "./dialog.tsx";
-import { Drain } from "./drain.tsx";
 import { Forward } from "./forward.tsx";
-import { Restart, RollBack, Scale, Trigger } from "./workload-actions.tsx";
+import { Restart, Scale, Trigger } from "./workload-actions.tsx";
 
 type Flag = "paused" | "suspend" | "unschedulable";
 
@@ -57,8 +57,10 @@ function setFlagAction(
 ): Action {
   function Dialog(action: ActionProps) {
     const run = () =>
-      patch(objectPath(action), { type: "merge", body: { spec: { [flag]: value } } }).then(
-        () => texts.successMessage,
+      patchObject(
+        action,
+        { type: "merge", body: { spec: { [flag]: value } } },
+        texts.successMessage,
       );
     return (
       <Confirm action={action} run={run}>
@@ -88,7 +90,11 @@ const actions: readonly Action[] = [
     Dialog: Scale,
   },
   { verb: "Restart", ...rollout, Dialog: Restart },
-  { verb: "Roll back", ...rollout, Dialog: RollBack },
+  {
+    verb: "Roll back",
+    ...rollout,
+    Dialog: lazy<ActionProps>(async () => (await import("./roll-back.tsx")).RollBack),
+  },
   setFlagAction("deployments.apps", "paused", false, {
     verb: "Resume",
     effect: "Changes to the pod template are rolled out again.",
@@ -128,7 +134,7 @@ const actions: readonly Action[] = [
       subresource: "eviction",
       otherResource: { group: "", resource: "pods" },
     },
-    Dialog: Drain,
+    Dialog: lazy<ActionProps>(async () => (await import("./drain.tsx")).Drain),
   },
   {
     verb: "Debug",
@@ -170,11 +176,22 @@ export function OpenActionDialog({
   kind,
   object,
 }: TabProps & { action: Action; close(): void }) {
+  // The dialog does not change while the user reads it, but only after a refusal.
+  const [refusals, setRefusals] = useState(0);
+  const reviewed = useMemo(() => object, [refusals]);
   const done = (text?: string) => {
     if (text) toast.set({ text });
     close();
   };
-  return <action.Dialog kind={kind} object={object as never} verb={action.verb} close={done} />;
+  return (
+    <action.Dialog
+      kind={kind}
+      object={reviewed as never}
+      verb={action.verb}
+      close={done}
+      refresh={() => setRefusals(refusals + 1)}
+    />
+  );
 }
 
 /** A button for each action on the object. Their keys work while no dialog is open. */

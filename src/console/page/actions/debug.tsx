@@ -3,8 +3,9 @@
 import { useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { getJson, pause } from "../client/api.ts";
+import { patch } from "../client/write.ts";
 import { linkTo, withQuery } from "../ui/route.ts";
-import { type ActionProps, objectPath, patch } from "./action.ts";
+import { type ActionProps, objectPath } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
 const IMAGE_KEY = "kubun-debug-image";
@@ -42,10 +43,11 @@ export function Debug(action: ActionProps<core.Pod>) {
       tty: true,
       ...(target && { targetContainerName: target }),
     };
-    await patch(`${objectPath(action)}/ephemeralcontainers`, {
-      type: "strategic-merge",
-      body: { spec: { ephemeralContainers: [container] } },
-    });
+    await patch(
+      objectPath(action),
+      { type: "strategic-merge", body: { spec: { ephemeralContainers: [container] } } },
+      { reviewed: action.object, suffix: "/ephemeralcontainers" },
+    );
     setStarting(true);
     await untilRunning(objectPath(action), name, signal).finally(() => setStarting(false));
     localStorage.setItem(IMAGE_KEY, container.image);

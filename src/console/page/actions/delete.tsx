@@ -1,7 +1,10 @@
 /** @jsxImportSource preact */
 // `kubectl delete`, for one object or for the marked rows of a list.
 import { useState } from "preact/hooks";
-import { type ApiError, sendJson } from "../client/api.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import type { ApiError } from "../client/api.ts";
+import { pendingChanges } from "../client/outcome.ts";
+import { write } from "../client/write.ts";
 import { type Kind, pathOf, titleOf } from "../model/kind.ts";
 import type { ActionProps } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
@@ -22,33 +25,40 @@ const deletionEffects: Readonly<Record<string, string>> = {
  * The UID precondition protects a recreated object of the same name. Without propagationPolicy, a
  * Job's pods would be orphaned.
  */
-const remove = (kind: Kind, { namespace, name, uid }: Target): Promise<unknown> =>
-  sendJson("DELETE", pathOf(kind, namespace, name), {
-    apiVersion: "v1",
-    kind: "DeleteOptions",
-    propagationPolicy: "Background",
-    preconditions: { uid },
+const remove = (kind: Kind, { namespace, name, uid }: Target): Promise<KubeObject> =>
+  write({
+    method: "DELETE",
+    path: pathOf(kind, namespace, name),
+    reviewed: { metadata: { uid } },
+    body: () => ({
+      apiVersion: "v1",
+      kind: "DeleteOptions",
+      propagationPolicy: "Background",
+      preconditions: { uid },
+    }),
   });
 
 /**
- * Closing the dialog cancels the remaining deletions. Throws an Error that names each object that
- * was not deleted.
+ * Returns a sentence for each object that still exists. Closing the dialog cancels the remaining
+ * deletions. Throws an Error that names each object whose deletion was refused.
  */
 async function removeAll(
   kind: Kind,
   targets: readonly Target[],
   signal: AbortSignal,
-): Promise<void> {
-  const failures: string[] = [];
+): Promise<string[]> {
+  const [terminating, failures]: [KubeObject[], string[]] = [[], []];
   for (const target of targets) {
     signal.throwIfAborted();
-    await remove(kind, target).catch(
+    await remove(kind, target).then(
+      (response) => response.metadata?.deletionTimestamp && terminating.push(response),
       ({ code, message }: ApiError) => code === 404 || failures.push(`${target.name}: ${message}`),
     );
   }
   const summary =
     targets.length > 1 ? [`${failures.length} of ${targets.length} could not be deleted.`] : [];
   if (failures.length > 0) throw new Error([...summary, ...failures].join("\n"));
+  return pendingChanges(kind, terminating);
 }
 
 export function DeleteAll({
@@ -63,8 +73,12 @@ export function DeleteAll({
   const isOneNamespace = targets.every((target) => target.namespace === namespace);
   const object = { metadata: { name, ...(isOneNamespace && { namespace }) } };
   const subject = targets.length > 1 ? `${targets.length} ${titleOf(kind)}` : undefined;
-  const run = (signal: AbortSignal) =>
-    removeAll(kind, targets, signal).then(() => `Deleted ${subject ?? name}.`);
+  const run = async (signal: AbortSignal) => {
+    const pending = await removeAll(kind, targets, signal);
+    if (pending.length === 0) return `Deleted ${subject ?? name}.`;
+    const what = subject ? `${pending.length} of ${subject}` : name;
+    return `Still deleting ${what}. ${[...new Set(pending)].join(" ")}`;
+  };
   return (
     <Confirm
       action={{ verb: "Delete", kind, object, close }}

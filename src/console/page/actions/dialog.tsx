@@ -9,7 +9,9 @@ import { Alert } from "../ui/parts.tsx";
 import type { ActionProps } from "./action.ts";
 
 interface Props {
-  action: Pick<ActionProps, "verb" | "kind" | "close"> & { object: Pick<KubeObject, "metadata"> };
+  action: Pick<ActionProps, "verb" | "kind" | "close" | "refresh"> & {
+    object: Pick<KubeObject, "metadata">;
+  };
   /** What the title calls the objects, if there are several. */
   subject?: string | undefined;
   /** Resolves with a message for the user. The signal aborts when the dialog is closed. */
@@ -20,7 +22,7 @@ interface Props {
 }
 
 export function Confirm({
-  action: { verb, kind, object, close },
+  action: { verb, kind, object, close, refresh },
   subject,
   run,
   isSubmitDisabled,
@@ -46,6 +48,7 @@ export function Confirm({
     } catch (error) {
       setProblem(error as Error);
       setRunning(false);
+      refresh?.();
     }
   };
   return (

@@ -6,11 +6,12 @@ import { useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { plural } from "../../../platform/plural.ts";
-import { type ApiError, getJson, pause, sendJson } from "../client/api.ts";
+import { type ApiError, getJson, pause } from "../client/api.ts";
 import { list, useLoaded } from "../client/objects.ts";
+import { create, patch } from "../client/write.ts";
 import { type DrainOptions, drainStep } from "../model/drain-plan.ts";
 import { Alert, Table } from "../ui/parts.tsx";
-import { type ActionProps, objectPath, patch } from "./action.ts";
+import { type ActionProps, objectPath } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
 /** Milliseconds; the same intervals as kubectl's. */
@@ -60,14 +61,15 @@ async function evict(
     deleteOptions: { preconditions: { uid } },
   };
   for (;;) {
-    const rejection = await sendJson("POST", `${path}/eviction`, eviction, { signal }).then(
+    const rejection = await create(`${path}/eviction`, eviction, signal).then(
       () => undefined,
       (error: ApiError) => error,
     );
     if (!rejection || !(await podExists())) break;
     if (!retriedCodes.includes(rejection.code))
       throw new Error(`Failed to evict ${namespace}/${name}: ${rejection.message}`);
-    report(`Retrying: ${rejection.message}`);
+    // The cause names the PodDisruptionBudget.
+    report(`Retrying: ${rejection.causes[0]?.message ?? rejection.message}`);
     await pause(EVICTION_RETRY);
   }
   report("Terminating");
@@ -87,7 +89,11 @@ export function Drain(action: ActionProps) {
   const plan = nodePods ? planOf(nodePods) : [];
 
   const run = async (signal: AbortSignal) => {
-    await patch(objectPath(action), { type: "merge", body: { spec: { unschedulable: true } } });
+    await patch(
+      objectPath(action),
+      { type: "merge", body: { spec: { unschedulable: true } } },
+      { reviewed: action.object },
+    );
     // Pods may have arrived since the dialog was opened.
     const current = await listNodePods(node, signal);
     setLatest(current);

@@ -1,31 +1,38 @@
 /** @jsxImportSource preact */
-// `kubectl scale`, `rollout restart`, `rollout undo` and `create job --from=cronjob`.
+// `kubectl scale`, `rollout restart` and `create job --from=cronjob`.
 
 import { useState } from "preact/hooks";
 import type * as autoscaling from "../../../api/gen/autoscaling/v1.ts";
 import type * as batch from "../../../api/gen/batch/v1.ts";
-import type { KubeObject } from "../../../api/object.ts";
 import { plural } from "../../../platform/plural.ts";
-import { getJson, sendJson } from "../client/api.ts";
+import { getJson } from "../client/api.ts";
 import { useLoaded } from "../client/objects.ts";
-import { useRevisions } from "../client/workloads.ts";
+import { outcomeOf, replicasWarning } from "../client/outcome.ts";
+import { create, patch } from "../client/write.ts";
 import { restartPatch } from "../model/rollout.ts";
-import { Alert, timeAgo } from "../ui/parts.tsx";
+import { Alert } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
-import { type ActionProps, objectPath, patch } from "./action.ts";
+import { type ActionProps, objectPath, patchObject } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
 export function Scale(action: ActionProps) {
   const path = `${objectPath(action)}/scale`;
   const { value: scale, problem } = useLoaded(
     (signal) => getJson<autoscaling.Scale>(path, { signal }),
-    [path],
+    [action.object],
   );
+  const { value: warning } = useLoaded(() => replicasWarning(action.kind, action.object), []);
   const [typed, setTyped] = useState<string>();
   const text = typed ?? (scale ? String(scale.spec?.replicas ?? 0) : "");
   const run = async () => {
-    await patch(path, { type: "merge", body: { spec: { replicas: Number(text) } } });
-    return `Scaled to ${plural(Number(text), "replica")}.`;
+    const { spec } = (await patch(
+      path,
+      { type: "merge", body: { spec: { replicas: Number(text) } } },
+      { reviewed: scale, fields: ["spec.replicas"] },
+    )) as autoscaling.Scale;
+    return outcomeOf(action, `Set to ${plural(spec?.replicas ?? 0, "replica")}.`, {
+      isScaled: true,
+    });
   };
   return (
     <Confirm action={action} run={run}>
@@ -40,59 +47,21 @@ export function Scale(action: ActionProps) {
           onInput={(event) => setTyped(event.currentTarget.value)}
         />
       </label>
+      {scale && (
+        <p>
+          It is now set to {scale.spec?.replicas ?? 0}. {warning}
+        </p>
+      )}
       <Alert of={problem} />
     </Confirm>
   );
 }
 
 export function Restart(action: ActionProps) {
-  const run = async () => {
-    await patch(objectPath(action), restartPatch(new Date()));
-    return "Restart started.";
-  };
+  const run = () => patchObject(action, restartPatch(new Date()), "Restart started.");
   return (
     <Confirm action={action} run={run}>
       <p>All pods are replaced according to the update strategy.</p>
-    </Confirm>
-  );
-}
-
-export function RollBack(action: ActionProps) {
-  const { value, problem } = useRevisions(action.kind, action.object);
-  const earlier = value?.slice(1) ?? [];
-  const [selectedNumber, setSelectedNumber] = useState<number>();
-  const revision =
-    selectedNumber === undefined
-      ? earlier[0]
-      : earlier.find(({ number }) => number === selectedNumber);
-  const run = async () => {
-    await patch(objectPath(action), revision!.undoPatch);
-    return `Rolled back to revision ${revision!.number}.`;
-  };
-  return (
-    <Confirm action={action} run={run} isSubmitDisabled={!revision}>
-      <Alert of={problem} />
-      {value && earlier.length === 0 && <p>There is no earlier revision.</p>}
-      {earlier.length > 0 && (
-        <fieldset class="options">
-          <legend>The current revision is {value![0]!.number}. Return to:</legend>
-          {earlier.map(({ number, images, changeCause, record }) => (
-            <label key={number}>
-              <input
-                type="radio"
-                name="revision"
-                checked={number === revision?.number}
-                onChange={() => setSelectedNumber(number)}
-              />
-              <span>
-                Revision {number} <small>{timeAgo(record.metadata.creationTimestamp)}</small>
-                <code>{images.join(", ")}</code>
-                <small>{changeCause}</small>
-              </span>
-            </label>
-          ))}
-        </fieldset>
-      )}
     </Confirm>
   );
 }
@@ -108,7 +77,7 @@ export function Trigger(action: ActionProps<batch.CronJob>) {
       // Omit blockOwnerDeletion, which would need a permission on cronjobs/finalizers.
       ownerReferences: [{ apiVersion: "batch/v1", kind: "CronJob", name, uid, controller: true }],
     };
-    const job = await sendJson<KubeObject>("POST", `/apis/batch/v1/namespaces/${namespace}/jobs`, {
+    const job = await create(`/apis/batch/v1/namespaces/${namespace}/jobs`, {
       apiVersion: "batch/v1",
       kind: "Job",
       metadata,

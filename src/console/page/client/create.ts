@@ -3,8 +3,10 @@
 import type { KubeObject } from "../../../api/object.ts";
 import { type Kind, kindOf, pathOf } from "../model/kind.ts";
 import { type Manifest, type Problem, parseManifests, problemsOf } from "../model/manifests.ts";
-import { ApiError, getJson, pause } from "./api.ts";
+import { pendingOf } from "../model/pending.ts";
+import { ApiError, pause } from "./api.ts";
 import { discover } from "./discover.ts";
+import { write } from "./write.ts";
 
 export interface CreatedObject {
   kind: Kind;
@@ -12,11 +14,15 @@ export interface CreatedObject {
   name: string;
   /** The YAML from which the object was created. */
   source: string;
+  /** What the object's deletion waits for, if Apply has updated one that is being deleted. */
+  deletion?: string | undefined;
 }
 
 export interface CreateResult {
   created: readonly CreatedObject[];
   problems: readonly Problem[];
+  /** The objects that a dry run could not check, because they need an earlier one to exist. */
+  unchecked: readonly string[];
 }
 
 /** As with `kubectl apply`, the text wins over what others have set. */
@@ -31,34 +37,34 @@ const discoveryDelays = [100, 400, 1000, 3000];
  */
 const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes(code);
 
-const sourceOf = ({ text }: Manifest): string => text.trim();
-
 async function send(
   manifest: Manifest,
-  { kinds, namespace: defaultNamespace, verb, dryRun }: Omit<CreateOptions, "created">,
+  { kinds, namespace: defaultNamespace, verb, dryRun, earlier }: CreateOptions,
 ): Promise<CreatedObject> {
-  const { apiVersion, kind: name, namespace, text: body } = manifest;
+  const { apiVersion, kind: name, namespace, text } = manifest;
   if (!apiVersion || !name) throw new ApiError(400, "apiVersion and kind must be set");
   const kind = kindOf(kinds, manifest);
   if (!kind) throw new ApiError(404, `the cluster has no kind ${name} in ${apiVersion}`);
   const served = { ...kind, version: apiVersion.split("/").at(-1)! };
-  const query = `fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
+  const target = kind.namespaced ? namespace || defaultNamespace : undefined;
+  const suffix = `?fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
   const create = (): Promise<KubeObject> =>
-    getJson(`${pathOf(served, namespace || defaultNamespace)}?${query}`, {
+    write({
       method: "POST",
+      path: pathOf(served, target),
+      suffix,
       type: "application/yaml",
-      body,
+      body: () => text,
     });
   const apply = (): Promise<KubeObject> =>
-    getJson(
-      `${pathOf(served, namespace || defaultNamespace, manifest.name)}?${query}&${APPLY_QUERY}`,
-      {
-        method: "PATCH",
-        type: "application/apply-patch+yaml",
-        body,
-      },
-    );
-  const write = (): Promise<KubeObject> => {
+    write({
+      method: "PATCH",
+      path: pathOf(served, target, manifest.name),
+      suffix: `${suffix}&${APPLY_QUERY}`,
+      type: "application/apply-patch+yaml",
+      body: () => text,
+    });
+  const createOrApply = (): Promise<KubeObject> => {
     // An object with generateName can only be created.
     if (verb === "create" || !manifest.name) return create();
     if (!dryRun) return apply();
@@ -67,8 +73,16 @@ async function send(
       error.code === 409 || error.code === 403 ? apply() : Promise.reject(error),
     );
   };
-  const { metadata } = await write();
-  return { kind, namespace: metadata.namespace, name: metadata.name!, source: sourceOf(manifest) };
+  const source = text.trim();
+  try {
+    const object = await createOrApply();
+    const deletion = object.metadata.deletionTimestamp && pendingOf(kind.id, object);
+    return { kind, namespace: target, name: object.metadata.name!, source, deletion };
+  } catch (error) {
+    const own = earlier.find((one) => one.source === source && one.namespace === target);
+    if (own && (error as ApiError).reason === "AlreadyExists") return own;
+    throw error;
+  }
 }
 
 async function waitForKind(kinds: readonly Kind[], manifest: Manifest): Promise<readonly Kind[]> {
@@ -85,51 +99,46 @@ export interface CreateOptions {
   /** "apply" also updates the objects that exist. */
   verb: "create" | "apply";
   dryRun: boolean;
-  /** The objects that an earlier attempt created from this text. They are not sent again. */
-  created: readonly CreatedObject[];
+  /** What an attempt that partly failed has created. That these exist already is no error. */
+  earlier: readonly CreatedObject[];
 }
 
 /**
  * Creates the objects in a YAML text. All objects get a dry run first, so that nothing is created
  * if any object is invalid.
  */
-export async function createAll(
-  text: string,
-  { kinds: cachedKinds, namespace, verb, dryRun, created: alreadyCreated }: CreateOptions,
-): Promise<CreateResult> {
-  const { manifests: all, problems } = parseManifests(text);
-  if (all.length === 0 && problems.length === 0)
+export async function createAll(text: string, options: CreateOptions): Promise<CreateResult> {
+  const { manifests, problems } = parseManifests(text);
+  if (manifests.length === 0 && problems.length === 0)
     problems.push({ line: 1, message: "there is no object to create" });
-  const manifests = all.filter(
-    (manifest) => !alreadyCreated.some(({ source }) => source === sourceOf(manifest)),
-  );
-  const created = [...alreadyCreated];
   // The page polls discovery infrequently, so it may not know a new CRD yet.
-  const kinds = manifests.every((manifest) => kindOf(cachedKinds, manifest))
-    ? cachedKinds
-    : await discover();
-  /** Whether this object may depend on an earlier one in the text. */
+  let { kinds } = options;
+  if (!manifests.every((manifest) => kindOf(kinds, manifest))) kinds = await discover();
+  const [created, unchecked]: [CreatedObject[], string[]] = [[], []];
+  /** Whether the error may go away once the earlier objects of the text exist. */
   const mayDepend = (manifest: Manifest, error: ApiError): boolean => {
     const before = manifests.slice(0, manifests.indexOf(manifest));
+    if (isContentError(error)) return false;
     if (!kindOf(kinds, manifest))
-      return (
-        before.some(({ kind }) => kind === "CustomResourceDefinition") && !isContentError(error)
-      );
-    return before.length > 0 && !isContentError(error);
+      return before.some(({ kind }) => kind === "CustomResourceDefinition");
+    // A real attempt finds out. A dry run needs the error to name the missing object.
+    if (!options.dryRun) return before.length > 0;
+    const [, missing] = /([^\s"]+)"? (?:not|was) found/.exec(error.message) ?? [];
+    return before.some(({ name }) => name === missing);
   };
   for (const manifest of manifests)
-    await send(manifest, { kinds, namespace, verb, dryRun: true }).catch((error: ApiError) => {
-      if (dryRun || !mayDepend(manifest, error)) problems.push(...problemsOf(manifest, error));
+    await send(manifest, { ...options, kinds, dryRun: true }).catch((error: ApiError) => {
+      if (mayDepend(manifest, error)) unchecked.push(`${manifest.kind} ${manifest.name}`);
+      else problems.push(...problemsOf(manifest, error));
     });
-  if (dryRun || problems.length > 0) return { created, problems };
-  let discovered = kinds;
+  if (options.dryRun || problems.length > 0) return { created, problems, unchecked };
   for (const manifest of manifests) {
     try {
-      discovered = await waitForKind(discovered, manifest);
-      created.push(await send(manifest, { kinds: discovered, namespace, verb, dryRun: false }));
+      kinds = await waitForKind(kinds, manifest);
+      created.push(await send(manifest, { ...options, kinds }));
     } catch (error) {
       problems.push(...problemsOf(manifest, error as ApiError));
     }
   }
-  return { created, problems };
+  return { created, problems, unchecked: [] };
 }

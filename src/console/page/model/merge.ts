@@ -1,48 +1,38 @@
-// A three-way merge of text, by lines.
-import { diffLines } from "../../../platform/diff.ts";
+// A three-way merge of objects, field by field.
+import { deepEqual, isObject } from "../../../api/equal.ts";
 
-interface Change {
-  /** The range of base lines that is replaced. It is empty for an insertion. */
-  start: number;
-  end: number;
-  lines: string[];
-}
+/** The names of a list's items, if each has one, as containers and volumes do. */
+const namesOf = (list: unknown): unknown[] | undefined =>
+  Array.isArray(list) && list.every((item) => item?.name)
+    ? list.map(({ name }) => name)
+    : undefined;
 
-function changesOf(before: string, after: string): Change[] {
-  const changes: Change[] = [];
-  let at = 0;
-  let currentChange: Change | undefined;
-  for (const { mark, text } of diffLines(before, after)) {
-    if (mark === " ") {
-      currentChange = undefined;
-      at++;
-      continue;
+/**
+ * Returns `theirs` with the changes from `base` to `mine`, and the fields that both have changed,
+ * in which `mine` wins. A list is one field, unless its items have the same names in all three.
+ */
+export function threeWayMerge<T>(base: T, mine: T, theirs: T): { merged: T; conflicts: string[] } {
+  const conflicts: string[] = [];
+  const merge = (was: unknown, ours: unknown, other: unknown, field: string): unknown => {
+    if (deepEqual(was, ours) || deepEqual(ours, other)) return other;
+    if (deepEqual(was, other)) return ours;
+    if (isObject(ours) && isObject(other)) {
+      const [a, b, c] = [isObject(was) ? was : {}, ours, other].map(
+        (one) => new Map(Object.entries(one)),
+      );
+      return Object.fromEntries(
+        Object.keys({ ...other, ...ours })
+          .map((key) => [key, merge(a!.get(key), b!.get(key), c!.get(key), `${field}.${key}`)])
+          .filter(([, value]) => value !== undefined),
+      );
     }
-    if (!currentChange) {
-      currentChange = { start: at, end: at, lines: [] };
-      changes.push(currentChange);
-    }
-    if (mark === "+") currentChange.lines.push(text);
-    else currentChange.end = ++at;
-  }
-  return changes;
-}
-
-const isSame = (a: Change, b: Change) =>
-  a.start === b.start && a.end === b.end && a.lines.join("\n") === b.lines.join("\n");
-const overlaps = (a: Change, b: Change) =>
-  (a.start < b.end && b.start < a.end) || a.start === b.start;
-
-/** Returns the text with both sets of changes, or undefined if they conflict. */
-export function threeWayMerge(base: string, mine: string, theirs: string): string | undefined {
-  const [ours, others] = [changesOf(base, mine), changesOf(base, theirs)];
-  const added = ours.filter((change) => !others.some((other) => isSame(change, other)));
-  if (added.some((change) => others.some((other) => overlaps(change, other)))) return undefined;
-  const lines = base.split("\n");
-  // The changes are applied from the end, so that earlier lines keep their numbers.
-  for (const { start, end, lines: replacement } of [...added, ...others].sort(
-    (a, b) => b.start - a.start || b.end - a.end,
-  ))
-    lines.splice(start, end - start, ...replacement);
-  return lines.join("\n");
+    const names = namesOf(was);
+    if (names && [ours, other].every((list) => deepEqual(namesOf(list), names)))
+      return (was as unknown[]).map((item, i) =>
+        merge(item, (ours as unknown[])[i], (other as unknown[])[i], `${field}[${i}]`),
+      );
+    conflicts.push(field.slice(1));
+    return ours;
+  };
+  return { merged: merge(base, mine, theirs, "") as T, conflicts };
 }

@@ -114,24 +114,43 @@ test("completion suggests the fields that are valid at the cursor, however lists
   expect(at("# spec")).toBeUndefined();
 });
 
-test("a three-way merge keeps both changes, unless they touch the same lines", () => {
-  const base = "a: 1\nb: 2\nc: 3\nd: 4";
-  expect(threeWayMerge(base, "a: 9\nb: 2\nc: 3\nd: 4", "a: 1\nb: 2\nc: 3\nd: 8\ne: 5")).toBe(
-    "a: 9\nb: 2\nc: 3\nd: 8\ne: 5",
+test("a three-way merge keeps both changes, and names the fields that both have changed", () => {
+  const merge = threeWayMerge<unknown>;
+  const list = (a: string, b: string) => ({
+    l: [
+      { name: "a", v: a },
+      { name: "b", v: b },
+    ],
+  });
+  expect(merge({ a: 1, b: 1 }, { a: 2, m: { x: 1 } }, { a: 1, b: 1, m: { y: 1 } })).toEqual({
+    merged: { a: 2, m: { x: 1, y: 1 } },
+    conflicts: [],
+  });
+  expect(merge(list("1", "1"), list("2", "2"), list("1", "3"))).toEqual({
+    merged: list("2", "2"),
+    conflicts: ["l[1].v"],
+  });
+  const reordered = { l: list("1", "1").l.toReversed() };
+  expect(merge(list("1", "1"), list("2", "1"), reordered).conflicts).toEqual(["l"]);
+  expect(merge({ a: 1 }, {}, { a: 2 })).toEqual({ merged: {}, conflicts: ["a"] });
+  expect(merge({ a: 1 }, { a: 2 }, {})).toEqual({ merged: { a: 2 }, conflicts: ["a"] });
+  const value = fc.dictionary(
+    fc.constantFrom("a", "b", "constructor"),
+    fc.jsonValue({ maxDepth: 2 }),
   );
-  expect(threeWayMerge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 8\nc: 3\nd: 4")).toBeUndefined();
-  expect(threeWayMerge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 9\nc: 3\nd: 5")).toBe(
-    "a: 1\nb: 9\nc: 3\nd: 5",
-  );
-  expect(threeWayMerge(base, `${base}\nx`, `${base}\ny`)).toBeUndefined();
-  const text = fc
-    .array(fc.constantFrom("a", "b", "c"), { maxLength: 8 })
-    .map((lines) => lines.join("\n"));
   fc.assert(
-    fc.property(text, text, (before, after) => {
-      expect(threeWayMerge(before, after, before)).toBe(after);
-      expect(threeWayMerge(before, before, after)).toBe(after);
-      expect(threeWayMerge(before, after, after)).toBe(after);
+    fc.property(value, value, (before, after) => {
+      for (const [mine, theirs] of [
+        [after, before],
+        [before, after],
+        [after, after],
+      ]) {
+        const { merged, conflicts } = merge(before, mine, theirs);
+        expect([JSON.parse(JSON.stringify(merged)), conflicts]).toEqual([
+          JSON.parse(JSON.stringify(after)),
+          [],
+        ]);
+      }
     }),
   );
 });

@@ -13,6 +13,7 @@ export interface Revision {
   number: number;
   /** The ReplicaSet or ControllerRevision that records the revision. */
   record: KubeObject;
+  template: core.PodTemplateSpec;
   images: readonly string[];
   changeCause: string | undefined;
   /** The patch that rolls the workload back to this revision. */
@@ -42,8 +43,9 @@ export const isControlledBy = ({ metadata }: KubeObject, owner: KubeObject): boo
 
 function fromReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revision {
   const { annotations: recorded = {} } = record.metadata;
-  const { template } = record.spec;
-  const { "pod-template-hash": _, ...labels } = template?.metadata?.labels ?? {};
+  const { metadata, ...rest } = record.spec.template ?? {};
+  const { "pod-template-hash": _, ...labels } = metadata?.labels ?? {};
+  const template = { ...rest, metadata: { ...metadata, labels } };
   const annotations = Object.fromEntries([
     ...Object.entries(deployment.metadata.annotations ?? {}).filter(([name]) =>
       annotationsToSkip.has(name),
@@ -51,16 +53,13 @@ function fromReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revisi
     ...Object.entries(recorded).filter(([name]) => !annotationsToSkip.has(name)),
   ]);
   const body = [
-    {
-      op: "replace",
-      path: "/spec/template",
-      value: { ...template, metadata: { ...template?.metadata, labels } },
-    },
+    { op: "replace", path: "/spec/template", value: template },
     { op: "add", path: "/metadata/annotations", value: annotations },
   ];
   return {
     number: Number(recorded[REVISION]),
     record,
+    template,
     images: imagesOf(template),
     changeCause: recorded[CHANGE_CAUSE],
     undoPatch: { type: "json", body },
@@ -68,12 +67,16 @@ function fromReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revisi
 }
 
 function fromControllerRevision(record: apps.ControllerRevision): Revision {
-  const body = record.data as { spec?: { template?: core.PodTemplateSpec } } | undefined;
+  const body = record.data as
+    | { spec?: { template?: core.PodTemplateSpec & { $patch?: string } } }
+    | undefined;
+  const { $patch: _, ...template } = body?.spec?.template ?? {};
   const changeCause = record.metadata.annotations?.[CHANGE_CAUSE];
   return {
     number: Number(record.revision),
     record,
-    images: imagesOf(body?.spec?.template),
+    template,
+    images: imagesOf(template),
     changeCause,
     undoPatch: { type: "strategic-merge", body },
   };

@@ -10,7 +10,14 @@ import {
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, indentUnit, syntaxHighlighting } from "@codemirror/language";
-import { Annotation, EditorState, StateEffect, StateField } from "@codemirror/state";
+import {
+  Annotation,
+  type ChangeSpec,
+  Compartment,
+  EditorState,
+  StateEffect,
+  StateField,
+} from "@codemirror/state";
 import {
   Decoration,
   type DecorationSet,
@@ -20,6 +27,7 @@ import {
   lineNumbers,
 } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
+import { diffArrays } from "diff";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { getJson } from "../client/api.ts";
 import { cursorPosition, type OpenApiDocument, suggestions } from "../model/complete.ts";
@@ -129,25 +137,36 @@ async function complete(kind: Kind, context: CompletionContext): Promise<Complet
   };
 }
 
-/**
- * Returns a change that replaces only the differing range, so that the cursor keeps its position
- * elsewhere.
- */
-function minimalChange(before: string, after: string) {
-  const maxCommon = Math.min(before.length, after.length);
-  let from = 0;
-  while (from < maxCommon && before[from] === after[from]) from++;
-  let commonSuffix = 0;
-  while (
-    commonSuffix < maxCommon - from &&
-    before.at(-1 - commonSuffix) === after.at(-1 - commonSuffix)
-  )
-    commonSuffix++;
-  return {
-    from,
-    to: before.length - commonSuffix,
-    insert: after.slice(from, after.length - commonSuffix),
-  };
+/** Beyond this many, a diff would take long, and the whole text is replaced. */
+const MAX_CHANGED_LINES = 500;
+
+/** Returns changes to only the lines that differ, so that the cursor stays where it is. */
+function changesOf(before: string, after: string): ChangeSpec {
+  const lines = (text: string) => text.split(/(?<=\n)/);
+  const parts = diffArrays(lines(before), lines(after), { maxEditLength: MAX_CHANGED_LINES });
+  let at = 0;
+  return (
+    parts?.flatMap(({ added, removed, value }): ChangeSpec[] => {
+      const [from, text] = [at, value.join("")];
+      if (added) return [{ from, insert: text }];
+      at += text.length;
+      return removed ? [{ from, to: at }] : [];
+    }) ?? { from: 0, to: before.length, insert: after }
+  );
+}
+
+const undoHistory = new Compartment();
+
+/** Replaces the text, and forgets the undo history, whose steps belong to the earlier text. */
+function replaceText(editor: EditorView, text: string): void {
+  const before = editor.state.doc.toString();
+  if (before === text) return;
+  editor.dispatch({
+    changes: changesOf(before, text),
+    effects: undoHistory.reconfigure([]),
+    annotations: programmatic.of(true),
+  });
+  editor.dispatch({ effects: undoHistory.reconfigure(history()) });
 }
 
 interface Props {
@@ -181,7 +200,7 @@ export function Editor({
         doc: value,
         extensions: [
           lineNumbers(),
-          history(),
+          undoHistory.of(history()),
           drawSelection(),
           yaml(),
           indentUnit.of("  "),
@@ -215,12 +234,7 @@ export function Editor({
 
   // Copies a value that the parent set into the editor. Typed text is already there.
   useLayoutEffect(() => {
-    const doc = view.current?.state.doc.toString();
-    if (doc !== undefined && doc !== value)
-      view.current!.dispatch({
-        changes: minimalChange(doc, value),
-        annotations: programmatic.of(true),
-      });
+    if (view.current) replaceText(view.current, value);
   }, [value]);
 
   useEffect(() => showProblems(view.current!, problems), [problems]);

@@ -1,7 +1,7 @@
 /** @jsxImportSource preact */
 // The view that creates objects from YAML.
 import { useState } from "preact/hooks";
-import type { CreateOptions, CreateResult } from "../client/create.ts";
+import type { CreatedObject, CreateOptions, CreateResult } from "../client/create.ts";
 import { useKinds } from "../client/discover.ts";
 import { useSharedState } from "../client/shared.ts";
 import type { Kind } from "../model/kind.ts";
@@ -19,7 +19,7 @@ kind: ${kind}
 metadata:
 ${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
 
-const emptyOutcome: CreateResult = { created: [], problems: [] };
+const emptyOutcome: CreateResult = { created: [], problems: [], unchecked: [] };
 
 /** @param template the initial YAML, in place of an empty object of the kind */
 export function CreateView({
@@ -36,7 +36,8 @@ export function CreateView({
   const draftKey = `new ${kind.id}`;
   const initialText = template ?? skeleton(kind, targetNamespace);
   const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? initialText);
-  const [{ created, problems }, setOutcome] = useState(emptyOutcome);
+  const [{ created, problems, unchecked }, setOutcome] = useState(emptyOutcome);
+  const [earlier, setEarlier] = useState<readonly CreatedObject[]>([]);
   const [state, setState] = useState<"running" | "checked">();
   const [lastVerb, setLastVerb] = useState<CreateOptions["verb"]>();
   const hasDraft = useSharedState(drafts).has(draftKey);
@@ -57,14 +58,22 @@ export function CreateView({
   const submit = async (verb: CreateOptions["verb"], dryRun: boolean) => {
     setLastVerb(verb);
     setState("running");
+    setOutcome(emptyOutcome);
     const outcome = await import("../client/create.ts")
       .then(({ createAll }) =>
-        createAll(text, { kinds, namespace: targetNamespace, verb, dryRun, created }),
+        createAll(text, { kinds, namespace: targetNamespace, verb, dryRun, earlier }),
       )
-      .catch(({ message }: Error): CreateResult => ({ created, problems: [{ line: 1, message }] }));
+      .catch(
+        ({ message }: Error): CreateResult => ({
+          ...emptyOutcome,
+          problems: [{ line: 1, message }],
+        }),
+      );
     setOutcome(outcome);
     setState(dryRun && outcome.problems.length === 0 ? "checked" : undefined);
-    if (dryRun || outcome.problems.length > 0) return;
+    if (dryRun) return;
+    setEarlier(outcome.problems.length > 0 ? [...earlier, ...outcome.created] : []);
+    if (outcome.problems.length > 0) return;
     drafts.put(draftKey, undefined);
     const [only, second] = outcome.created;
     if (only && !second) location.hash = linkTo(only.kind.id, only.namespace, only.name);
@@ -85,6 +94,7 @@ export function CreateView({
                   text.replace(`\n  namespace: ${targetNamespace}\n`, `\n  namespace: ${value}\n`),
                 );
                 setTargetNamespace(value);
+                setState((before) => (before === "checked" ? undefined : before));
               }}
             />
           </label>
@@ -118,7 +128,13 @@ export function CreateView({
           </button>
         </div>
       </div>
-      {state === "checked" && <p role="status">The dry run succeeded.</p>}
+      {state === "checked" && (
+        <p role="status">
+          The dry run succeeded.
+          {unchecked.length > 0 &&
+            ` Not fully checked, as they need an earlier object to exist: ${unchecked.join(", ")}.`}
+        </p>
+      )}
       {created.length > 0 && (
         <p role="status">
           {lastVerb === "apply" ? "Applied" : "Created"}{" "}
@@ -127,6 +143,7 @@ export function CreateView({
             <a
               href={linkTo(one.kind.id, one.namespace, one.name)}
             >{`${one.kind.kind} ${one.name}`}</a>,
+            one.deletion && ` (being deleted, and waiting for ${one.deletion})`,
           ])}
           .
         </p>

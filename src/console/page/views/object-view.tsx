@@ -12,7 +12,6 @@ import { healthOf } from "../model/health.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
 import { EventsTab } from "../tabs/events-tab.tsx";
 import { PodLogsTab, WorkloadLogsTab } from "../tabs/logs.tsx";
-import { YamlTab } from "../tabs/yaml-view.tsx";
 import { useKeys } from "../ui/keys.ts";
 import { lazy } from "../ui/lazy.tsx";
 import { useNow } from "../ui/now.ts";
@@ -70,7 +69,11 @@ const tabs: readonly Tab[] = [
     ),
     kinds: ["pods"],
   },
-  { id: "yaml", title: "YAML", Body: YamlTab },
+  {
+    id: "yaml",
+    title: "YAML",
+    Body: lazy<TabProps>(async () => (await import("../tabs/yaml-view.tsx")).YamlTab),
+  },
 ];
 
 /**

@@ -1,0 +1,65 @@
+/** @jsxImportSource preact */
+// `kubectl rollout undo`. Import it lazily, as it needs the YAML library.
+
+import { useState } from "preact/hooks";
+import { encodeYaml } from "../../../api/codec/yaml.ts";
+import type * as apps from "../../../api/gen/apps/v1.ts";
+import { useRevisions } from "../client/workloads.ts";
+import { DiffView } from "../ui/diff-view.tsx";
+import { Alert, timeAgo } from "../ui/parts.tsx";
+import { type ActionProps, patchObject } from "./action.ts";
+import { Confirm } from "./dialog.tsx";
+
+/** The fields that a rollback replaces. */
+const replacedFields = ["spec.template", "metadata.annotations"];
+
+export function RollBack(action: ActionProps) {
+  const { value, problem } = useRevisions(action.kind, action.object);
+  const earlier = value?.slice(1) ?? [];
+  const [selectedNumber, setSelectedNumber] = useState<number>();
+  const revision =
+    selectedNumber === undefined
+      ? earlier[0]
+      : earlier.find(({ number }) => number === selectedNumber);
+  const { template } = (action.object as apps.Deployment).spec;
+  const run = () =>
+    patchObject(
+      action,
+      revision!.undoPatch,
+      `Rollback to revision ${revision!.number} started.`,
+      replacedFields,
+    );
+  return (
+    <Confirm action={action} run={run} isSubmitDisabled={!revision}>
+      <Alert of={problem} />
+      {value && earlier.length === 0 && <p>There is no earlier revision.</p>}
+      {earlier.length > 0 && (
+        <fieldset class="options">
+          <legend>The current revision is {value![0]!.number}. Return to:</legend>
+          {earlier.map(({ number, images, changeCause, record }) => (
+            <label key={number}>
+              <input
+                type="radio"
+                name="revision"
+                checked={number === revision?.number}
+                onChange={() => setSelectedNumber(number)}
+              />
+              <span>
+                Revision {number} <small>{timeAgo(record.metadata.creationTimestamp)}</small>
+                <code>{images.join(", ")}</code>
+                <small>{changeCause}</small>
+              </span>
+            </label>
+          ))}
+        </fieldset>
+      )}
+      {revision && (
+        <DiffView
+          label="Changes to the pod template"
+          before={encodeYaml(template)}
+          after={encodeYaml(revision.template)}
+        />
+      )}
+    </Confirm>
+  );
+}
