@@ -34,6 +34,11 @@ export class BodyReader {
     return this.#chunked ? undefined : this.#remaining;
   }
 
+  /** Counts bytes that were read elsewhere. They must be fewer than `remaining`. */
+  skip(count: number): void {
+    this.#remaining -= count;
+  }
+
   /**
    * Takes the next part from `input`, or returns undefined if more bytes are needed. A part may be
    * empty. `done` is set after the last one.

@@ -5,6 +5,7 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
+import { FieldLineReader } from "./field-lines.ts";
 import { Input } from "./input.ts";
 import { type HeaderCasing, restoreHeaderCase } from "./names.ts";
 import { readResponseHead } from "./response-head.ts";
@@ -19,6 +20,14 @@ export interface Http1ClientEvents {
   onClosed(): void;
   /** Pause or resume reading from the socket. */
   pause(paused: boolean): void;
+  /** The descriptor of a socket without TLS, if bodies may be read from it directly. */
+  readonly rawFd?: number | undefined;
+}
+
+export interface RawBody {
+  readonly fd: number;
+  /** The bytes that may be read. They exclude the last one, whose arrival ends the response. */
+  readonly length: number;
 }
 
 const MAX_HEAD = 256 * 1024;
@@ -35,7 +44,7 @@ const empty = new Uint8Array(0);
  * A request in flight. Its methods do nothing once the response is complete or the connection is
  * closed.
  */
-class Call implements Exchange {
+export class Http1Call implements Exchange {
   readonly listener: StreamListener;
   readonly #connection: Http1Client;
   headerCasing: HeaderCasing | undefined;
@@ -72,6 +81,22 @@ class Call implements Exchange {
   reset(): void {
     this.#connection.abort(this);
   }
+
+  /** The rest of the response's body, if it has a known length and can be read directly. */
+  get rawBody(): RawBody | undefined {
+    return this.#connection.rawBody(this);
+  }
+  /**
+   * Counts bytes that were read from `rawBody`. If `unconsumed` of them wait in a buffer, reading
+   * pauses until `consume`.
+   */
+  skipRaw(count: number, unconsumed: number): void {
+    this.#connection.skipRaw(this, count, unconsumed);
+  }
+  /** Frees the bytes received so far. No part that the listener got may be used again. */
+  freeInput(): void {
+    this.#connection.freeInput();
+  }
 }
 
 export class Http1Client {
@@ -83,7 +108,8 @@ export class Http1Client {
   progress = 0;
   readonly #events: Http1ClientEvents;
   readonly #input = new Input();
-  #call: Call | undefined;
+  readonly #lines = new FieldLineReader();
+  #call: Http1Call | undefined;
   #paused = false;
   #closed = false;
 
@@ -112,7 +138,7 @@ export class Http1Client {
     listener: StreamListener,
     headerCasing?: HeaderCasing,
   ): Exchange {
-    const call = new Call(this, listener);
+    const call = new Http1Call(this, listener);
     const method = fields[1]!;
     if (!NAME.test(method) || !TARGET.test(fields[5]!)) throw new Error("invalid method or path");
     let text = `${method} ${fields[5]} HTTP/1.1\r\nHost: ${fields[7]}\r\n`;
@@ -144,7 +170,7 @@ export class Http1Client {
     return call;
   }
 
-  send(call: Call, data: Uint8Array, end: boolean): boolean {
+  send(call: Http1Call, data: Uint8Array, end: boolean): boolean {
     const { framing } = call;
     if (
       this.#call !== call ||
@@ -174,12 +200,31 @@ export class Http1Client {
     return !call.needsDrain;
   }
 
-  consumed(call: Call, bytes: number): void {
+  consumed(call: Http1Call, bytes: number): void {
     call.unconsumedBytes -= bytes;
     if (this.#call === call && call.unconsumedBytes < MAX_UNREAD / 2) this.#pause(false);
   }
 
-  abort(call: Call): void {
+  rawBody(call: Http1Call): RawBody | undefined {
+    const fd = this.#events.rawFd;
+    if (fd === undefined || this.#call !== call || this.#input.length > 0) return undefined;
+    const remaining = call.body instanceof BodyReader ? call.body.remaining : undefined;
+    return remaining ? { fd, length: remaining - 1 } : undefined;
+  }
+
+  skipRaw(call: Http1Call, count: number, unconsumed: number): void {
+    if (this.#call !== call || !(call.body instanceof BodyReader)) return;
+    call.body.skip(count);
+    call.unconsumedBytes += unconsumed;
+    if (unconsumed > 0) this.#pause(true);
+  }
+
+  freeInput(): void {
+    // Such a socket has a buffer of its own for each chunk.
+    if (this.#events.rawFd !== undefined) this.#input.free();
+  }
+
+  abort(call: Http1Call): void {
     if (this.#call === call) this.#close();
   }
 
@@ -223,7 +268,7 @@ export class Http1Client {
   }
 
   /** Returns false when more bytes are needed. */
-  #step(call: Call): boolean {
+  #step(call: Http1Call): boolean {
     const input = this.#input;
     if (input.length === 0) return false;
     if (!call.body) return this.#readHead(call);
@@ -237,12 +282,18 @@ export class Http1Client {
     return !done;
   }
 
-  #readHead(call: Call): boolean {
+  #readHead(call: Http1Call): boolean {
     const text = this.#input.takeResponseHead();
     if ((text ?? this.#input).length > MAX_HEAD)
       throw new Error("the response's header is too large");
     if (text === undefined) return false;
-    const { fields, headerCasing, status, keepAlive: keep, length } = readResponseHead(text);
+    const {
+      fields,
+      headerCasing,
+      status,
+      keepAlive: keep,
+      length,
+    } = readResponseHead(text, this.#lines);
     if (status === 101) {
       if (call.framing !== "upgrade") throw new Error("the server switched protocols unasked");
       call.framing = "tunnel";
@@ -261,7 +312,7 @@ export class Http1Client {
     return !done;
   }
 
-  #complete(call: Call): void {
+  #complete(call: Http1Call): void {
     this.#call = undefined;
     if (
       !call.keepAlive ||

@@ -8,6 +8,7 @@ import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Http1Error } from "./error.ts";
 import { type ExchangeOwner, Http1Exchange, reasonPhrases } from "./exchange.ts";
+import { FieldLineReader } from "./field-lines.ts";
 import { type Head, readHead } from "./head.ts";
 import { Input } from "./input.ts";
 import type { HeaderCasing } from "./names.ts";
@@ -29,6 +30,15 @@ export interface Http1Events {
   ): boolean;
   /** Pause or resume reading from the socket. */
   pause?(paused: boolean): void;
+  readonly raw?: RawOutput | undefined;
+}
+
+/** Lets large bodies bypass `output`, on a socket without TLS. */
+export interface RawOutput {
+  /** Returns the socket's descriptor, unless the socket is full or closed. */
+  fd(): number | undefined;
+  /** Writes `output` and then `data`, and returns the number of bytes written. */
+  write(fd: number, output: Output, data: Uint8Array): number;
 }
 
 export interface Http1Options {
@@ -49,6 +59,8 @@ const HIGH_WATER = 256 * 1024;
 const MAX_UNREAD = 256 * 1024;
 /** An unwanted body is discarded up to this size, so that the connection can be reused. */
 const MAX_DISCARD = 256 * 1024;
+/** Less data is cheaper to copy to `output` than to write at once. */
+const MIN_RAW_WRITE = 16 * 1024;
 const empty = new Uint8Array(0);
 
 export class Http1Connection implements ExchangeOwner {
@@ -65,6 +77,7 @@ export class Http1Connection implements ExchangeOwner {
   readonly #scheme: string;
   readonly #maxHead: number;
   readonly #input = new Input();
+  readonly #lines = new FieldLineReader();
   #exchange: Http1Exchange | undefined;
   #body: BodyReader | undefined;
   #unread = 0;
@@ -182,7 +195,27 @@ export class Http1Connection implements ExchangeOwner {
     this.finish();
   }
 
+  get rawFd(): number | undefined {
+    return this.backlog === 0 ? this.#events.raw?.fd() : undefined;
+  }
+
   write(data: Uint8Array): boolean {
+    return this.#buffer(data.length >= MIN_RAW_WRITE ? this.#writeRaw(data) : data);
+  }
+
+  /** Returns the part of `data` that the socket did not take. */
+  #writeRaw(data: Uint8Array): Uint8Array {
+    const { raw } = this.#events;
+    const fd = this.#queued === 0 ? raw?.fd() : undefined;
+    if (!raw || fd === undefined) return data;
+    const written = raw.write(fd, this.output, data);
+    const ofOutput = Math.min(written, this.output.length);
+    this.output.markWritten(ofOutput);
+    this.progress += written;
+    return data.subarray(written - ofOutput);
+  }
+
+  #buffer(data: Uint8Array): boolean {
     if (this.#fits(data.length)) this.output.append(data);
     else {
       this.#queue.push(data);
@@ -271,7 +304,7 @@ export class Http1Connection implements ExchangeOwner {
     const text = input.length > 0 ? input.takeRequestHead() : undefined;
     if ((text ?? input).length > this.#maxHead) throw new Http1Error(431, "the head is too long");
     if (text === undefined) return false;
-    this.#start(readHead(text, this.#scheme));
+    this.#start(readHead(text, this.#scheme, this.#lines));
     return true;
   }
 

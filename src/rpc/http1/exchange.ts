@@ -8,6 +8,10 @@ import { type HeaderCasing, restoreHeaderCase } from "./names.ts";
 export interface ExchangeOwner {
   /** Field names are written as their sender spelled them, instead of in lower case. */
   readonly proxy: boolean;
+  /** The bytes that wait to be written. */
+  readonly backlog: number;
+  /** The descriptor of a socket without TLS, while all output has been written to it. */
+  readonly rawFd: number | undefined;
   /** Returns false if data had to be queued. */
   write(data: Uint8Array): boolean;
   /** Writes a head or the size of a chunk. */
@@ -132,6 +136,18 @@ export class Http1Exchange implements Exchange {
     }
     this.#needsDrain = !writable;
     return writable;
+  }
+
+  /** The descriptor to which the next bytes of the response's body may be written directly. */
+  get rawFd(): number | undefined {
+    return this.#framing === "length" && !this.#ended ? this.#owner.rawFd : undefined;
+  }
+
+  /** Like `sendData`, but returns false as soon as `rawFd` must wait for `drain`. */
+  sendBeforeRaw(data: Uint8Array): boolean {
+    this.sendData(data);
+    this.#needsDrain = this.#owner.backlog > 0;
+    return !this.#needsDrain;
   }
 
   end(): void {

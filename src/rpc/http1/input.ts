@@ -16,7 +16,7 @@ const latin1Slice = Buffer.prototype.latin1Slice as (
   to: number,
 ) => string;
 
-/** A buffer of received, unparsed bytes. Bytes that it has handed out are never overwritten. */
+/** A buffer of received, unparsed bytes. Bytes that it has handed out stay valid until `free`. */
 export class Input {
   #bytes: Uint8Array = empty;
   #start = 0;
@@ -136,6 +136,17 @@ export class Input {
     return this.#bytes.length <= MAX_COPIED
       ? copyBytes(this.#bytes, start, this.#start)
       : this.#bytes.subarray(start, this.#start);
+  }
+
+  /**
+   * Frees the memory if all bytes have been taken, which empties the parts that were handed out.
+   * The next chunk then gets the same memory: after a garbage collection, it would be fresh pages.
+   */
+  free(): void {
+    if (this.length > 0 || this.#bytes === empty) return;
+    (this.#bytes.buffer as ArrayBuffer).transfer(0);
+    this.#bytes = empty;
+    this.#start = this.#end = this.#searched = 0;
   }
 
   /** Returns the buffered bytes without consuming them. */

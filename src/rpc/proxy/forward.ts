@@ -1,9 +1,12 @@
 // The reverse proxy: streams one request to a server and its response back, with backpressure. It
 // buffers only a small request body, for retries.
+import { Http1Call } from "../http1/client.ts";
+import { Http1Exchange } from "../http1/exchange.ts";
 import type { Exchange } from "../model/exchange.ts";
 import { fieldValue } from "../model/fields.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { Stream, type StreamFailure, type StreamListener } from "../model/stream.ts";
+import { splice } from "../transport/raw-socket.ts";
 import type { Borrower, ClientConnection, Origin } from "./origin.ts";
 import type { ProxyRequest } from "./request.ts";
 
@@ -69,6 +72,8 @@ export interface Destination {
 const SAFE_RETRIES = 3;
 /** A request with a larger body cannot be retried once sending has started. */
 const MAX_REPLAY = 64 * 1024;
+/** The size from which a response body is worth system calls of its own. */
+const LARGE_BODY = 32 * 1024;
 const idempotent = new Set(["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"]);
 
 /** The server side of one attempt. Its events are ignored once it is abandoned. */
@@ -190,7 +195,22 @@ class Forward implements StreamListener {
     const bytes = this.#responsePending;
     this.#responsePending = 0;
     this.#attempt?.server?.consume(bytes);
+    this.#spliceResponse();
     this.#resetIdleTimer();
+  }
+
+  /** Between two sockets without TLS, lets the kernel move what has arrived of a large body. */
+  #spliceResponse(): void {
+    const client = this.#client;
+    const server = this.#attempt?.server;
+    if (!(client instanceof Http1Exchange && server instanceof Http1Call)) return;
+    const body = server.rawBody;
+    const to = client.rawFd;
+    if (!body || body.length < LARGE_BODY || to === undefined) return;
+    const { taken, unsent } = splice(body.fd, to, body.length);
+    this.#sent += taken;
+    this.#responsePending = client.sendBeforeRaw(unsent) ? 0 : unsent.length;
+    server.skipRaw(taken, this.#responsePending);
   }
 
   failed({ error }: StreamFailure): void {
@@ -333,7 +353,12 @@ class Forward implements StreamListener {
   responseData(data: Uint8Array, end: boolean): void {
     this.#sent += data.length;
     this.#responsePending += data.length;
-    const writable = this.#client.sendData(data, end);
+    const client = this.#client;
+    const server = this.#attempt?.server;
+    const writable = client.sendData(data, end);
+    // Unlike some other exchanges, this one keeps no data that it has accepted.
+    const isUnused = writable && client instanceof Http1Exchange;
+    if (isUnused && data.length >= LARGE_BODY && server instanceof Http1Call) server.freeInput();
     if (end && this.#finish()) this.#destination.onComplete(this.#sent);
     else if (writable) this.drain();
     else this.#resetIdleTimer();

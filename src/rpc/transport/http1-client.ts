@@ -11,6 +11,7 @@ import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import type { Connect } from "./client.ts";
 import { flushIfLarge } from "./flush.ts";
+import { hasRawAccess } from "./raw-socket.ts";
 import { Session } from "./session.ts";
 import { clientTls } from "./tls.ts";
 
@@ -61,6 +62,7 @@ export function dialHttp1(
         else socket.close();
       },
       pause: (paused) => void (paused ? socket.pause() : socket.resume()),
+      rawFd: !tls && hasRawAccess(socket) ? socket.fd : undefined,
     });
     const created = new Session(socket, connection);
     session = created;
@@ -80,8 +82,10 @@ export function dialHttp1(
       else fail(error ?? new Error("TLS handshake failed"));
     },
     data(_, chunk: Uint8Array) {
+      // The listener may free the chunk.
+      const { length } = chunk;
       session?.data(chunk);
-      flushIfLarge(chunk.length);
+      flushIfLarge(length);
     },
     drain: () => session?.onSocketDrain(),
     end: () => session?.inputEnded(),

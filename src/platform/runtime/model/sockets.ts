@@ -15,6 +15,8 @@ export interface Socket<T> {
   data: T;
   /** For socket options. It is valid until the socket closes. */
   readonly fd: number;
+  /** The runtime reads ahead and queues writes, so no data may pass through `fd` directly. */
+  readonly isBuffered?: boolean;
   readonly localAddress: string;
   readonly remoteAddress: string;
   readonly remotePort: number;

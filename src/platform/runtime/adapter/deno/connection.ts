@@ -14,6 +14,7 @@ const isTls = (socket: NodeSocket): socket is TLSSocket => "encrypted" in socket
 const LINGER = 2000;
 
 export class Connection<T> implements Socket<T> {
+  readonly isBuffered = true;
   data!: T;
   readonly remoteAddress: string;
   readonly remotePort: number;
