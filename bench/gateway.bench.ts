@@ -34,6 +34,7 @@ const loads: readonly Load[] = [
     flags: ["--clients=8", "--max-concurrent-streams=8"],
   },
   { name: "HTTP/1.1, 100 kB", tls: false, path: "/large", flags: ["--h1", "--clients=64"] },
+  { name: "HTTP/1.1, 4 MB", tls: false, path: "/huge", flags: ["--h1", "--clients=64"] },
 ];
 
 const WARM_UP_SECONDS = 4;

@@ -66,7 +66,8 @@ const comparisons: readonly [
 ];
 
 export default async function offload({ quick }: BenchOptions): Promise<Row[]> {
-  const found = new Map<string, Figures[]>(dataPathNames.map((name) => [name, []]));
+  const compared = dataPathNames.filter((name) => comparisons.some((row) => row.includes(name)));
+  const found = new Map<string, Figures[]>(compared.map((name) => [name, []]));
   {
     await using network = await twoHosts();
     for (let round = 0; round < (quick ? 1 : 5); round++)

@@ -14,7 +14,7 @@ import {
 import { idleCpu, roundTrips, transfer } from "./overlay/traffic.ts";
 import { type BenchOptions, type Row, spread } from "./report.ts";
 
-const OURS = "udp with offload";
+const OURS = "kubun";
 
 /** The link between the two hosts. */
 interface Link {

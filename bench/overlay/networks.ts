@@ -6,6 +6,7 @@ import { connect, dualStack, TestNetwork } from "../../src/flannel/testing.ts";
 import { startBackend } from "../../src/flannel/udp/testing/process.ts";
 import type { Offload } from "../../src/flannel/udp/udp.ts";
 import { Vxlan } from "../../src/flannel/vxlan/vxlan.ts";
+import { executable } from "../../src/testing/executable.ts";
 import { findPeer } from "../peers.ts";
 
 export interface DataPath extends AsyncDisposable {
@@ -68,7 +69,7 @@ async function vxlan({ hosts }: TestNetwork): Promise<DataPath> {
   };
 }
 
-/** Our udp backend, with one process per host. */
+/** Our udp backend from the sources, because the executable has no flag that limits offloads. */
 async function udp({ hosts }: TestNetwork, offload: Offload): Promise<DataPath> {
   const processes = await Promise.all(hosts.map((host) => startBackend(host, offload)));
   return {
@@ -98,8 +99,8 @@ async function passthrough({ hosts }: TestNetwork): Promise<DataPath> {
 
 const flanneldPeer = findPeer("flanneld");
 
-/** Upstream's flanneld, with its leases in an etcd on the first host. */
-async function flanneld({ hosts }: TestNetwork, path: string): Promise<DataPath> {
+/** Runs flanneld or `kubun flannel`, with the leases in an etcd on the first host. */
+async function daemon({ hosts }: TestNetwork, ...command: string[]): Promise<DataPath> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-flannel-"));
   const url = `http://${hosts[0]!.address}:2379`;
   const quiet = { stdin: "ignore", stdout: "ignore", stderr: "ignore" } as const;
@@ -126,7 +127,7 @@ async function flanneld({ hosts }: TestNetwork, path: string): Promise<DataPath>
   const put = (key: string, value: unknown) =>
     hosts[0]!.run(...etcdctl, "put", `/coreos.com/network/${key}`, JSON.stringify(value));
   await put("config", { Network: "10.244.0.0/16", Backend: { Type: "udp" } });
-  // flanneld reuses the lease that has its address.
+  // A daemon reuses the lease that has its address.
   for (const { n, address } of hosts)
     await put(`subnets/10.244.${n}.0-24`, {
       PublicIP: address,
@@ -134,9 +135,9 @@ async function flanneld({ hosts }: TestNetwork, path: string): Promise<DataPath>
       BackendType: "udp",
     });
   const files = hosts.map(({ n }) => join(dir, `${n}.env`));
-  const daemons = files.map((file, i) =>
-    inHost(i, path, `--etcd-endpoints=${url}`, "--iface=eth0", `--subnet-file=${file}`),
-  );
+  // Firewall rules would outlast the daemon, and slow down the other data paths.
+  const flags = [`--etcd-endpoints=${url}`, "--iface=eth0", "--iptables-forward-rules=false"];
+  const daemons = files.map((file, i) => inHost(i, ...command, ...flags, `--subnet-file=${file}`));
   const stop = async () => {
     await end([...daemons, etcd]);
     rmSync(dir, { recursive: true, force: true });
@@ -145,7 +146,7 @@ async function flanneld({ hosts }: TestNetwork, path: string): Promise<DataPath>
     if (daemons.some((p) => p.exitCode !== null)) {
       await stop();
       throw new Error(
-        `${path} exited before it was ready; its udp backend needs an amd64 build with CGO_ENABLED=1`,
+        `${command.join(" ")} exited before it was ready; upstream's udp backend needs an amd64 build with CGO_ENABLED=1`,
       );
     }
     await Bun.sleep(20);
@@ -157,11 +158,12 @@ const dataPaths: Readonly<Record<string, (network: TestNetwork) => Promise<DataP
   veth: plain,
   vxlan,
   passthrough,
+  kubun: (network) => daemon(network, executable, "flannel"),
   "udp with offload": (network) => udp(network, "all"),
   "udp by datagrams": (network) => udp(network, "device"),
   "udp by packets": (network) => udp(network, "none"),
   ...(flanneldPeer
-    ? { flanneld: (network: TestNetwork) => flanneld(network, flanneldPeer.path) }
+    ? { flanneld: (network: TestNetwork) => daemon(network, flanneldPeer.path) }
     : {}),
 };
 export const dataPathNames: readonly string[] = Object.keys(dataPaths);
