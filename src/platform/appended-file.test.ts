@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,8 +12,8 @@ const PROGRAM = "the bytes of a program";
 const executable = join(dir, "executable");
 const target = join(dir, "target");
 
-function append(content: Buffer): Buffer {
-  writeFileSync(executable, PROGRAM);
+function append(content: Buffer, program: Buffer | string = PROGRAM): Buffer {
+  writeFileSync(executable, program);
   writeFileSync(join(dir, "file"), content);
   appendCompressed(executable, join(dir, "file"));
   return readFileSync(executable);
@@ -24,6 +25,18 @@ test("a file of several chunks is extracted whole, and the program stays as it w
   extractAppended(executable, target);
   expect(readFileSync(target).equals(content)).toBe(true);
   expect(appendedSize(executable)).toBe(content.length);
+});
+
+test("pages that the program has are not stored again, and are refused once they change", () => {
+  const shared = randomBytes(100 * 4096);
+  const program = Buffer.concat([randomBytes(4096), shared]);
+  const content = Buffer.concat([randomBytes(2 * 4096), shared, randomBytes(100)]);
+  const whole = append(content, program);
+  expect(whole.length - program.length).toBeLessThan(3 * 4096);
+  extractAppended(executable, target);
+  expect(readFileSync(target).equals(content)).toBe(true);
+  writeFileSync(executable, whole.with(5000, ~whole[5000]!));
+  expect(() => extractAppended(executable, target)).toThrow("install it again");
 });
 
 test("an executable that is cut short or has a changed byte is refused", () => {

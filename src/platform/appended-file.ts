@@ -1,8 +1,13 @@
 // A compressed file at the end of an executable, where the loader ignores it. Unlike an asset of
-// Bun's, it is not mapped, so it takes no memory after it was read.
+// Bun's, it is not mapped, so it takes no memory after it was read. Pages that the executable
+// has too are not stored again: half of Bun is the native build's own runtime.
 //
-//   chunks   each a length (uint32, little-endian) and a zstd frame with a checksum
-//   trailer  the offset of the first chunk (uint32, little-endian), and MAGIC
+//   chunks   each a length and a zstd frame with a checksum
+//   trailer  the offset of the first chunk, and MAGIC
+//
+// A frame has its content's length and CRC-32, then for each page its offset in the executable or
+// INCLUDED, and then the included pages. Numbers are uint32, little-endian.
+import { hash } from "node:crypto";
 import {
   appendFileSync,
   closeSync,
@@ -10,15 +15,16 @@ import {
   openSync,
   readFileSync,
   readSync,
-  statSync,
   writeFileSync,
 } from "node:fs";
-import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 
-const MAGIC = "kubunAF1";
+const MAGIC = "kubunAF2";
 const TRAILER_SIZE = 4 + MAGIC.length;
 /** Limits the memory that extracting takes. */
 const CHUNK_SIZE = 4 << 20;
+const PAGE_SIZE = 4096;
+const INCLUDED = 0xffff_ffff;
 
 function uint32(value: number): Buffer {
   const bytes = Buffer.alloc(4);
@@ -26,18 +32,49 @@ function uint32(value: number): Buffer {
   return bytes;
 }
 
-export function appendCompressed(executable: string, file: string): void {
+const pagesOf = (bytes: Buffer): Buffer[] =>
+  Array.from({ length: Math.ceil(bytes.length / PAGE_SIZE) }, (_, i) =>
+    bytes.subarray(i * PAGE_SIZE, (i + 1) * PAGE_SIZE),
+  );
+
+const keyOf = (page: Buffer): string => hash("sha256", page);
+
+/** @param known the offset in the executable of each of its pages, by `keyOf` */
+function encodeChunk(content: Buffer, known: ReadonlyMap<string, number>): Buffer {
+  const pages = pagesOf(content);
+  const offsets = pages.map((page) => known.get(keyOf(page)) ?? INCLUDED);
+  const included = pages.filter((_, i) => offsets[i] === INCLUDED);
+  const numbers = [content.length, crc32(content), ...offsets].map(uint32);
   const params = { [constants.ZSTD_c_compressionLevel]: 9, [constants.ZSTD_c_checksumFlag]: 1 };
-  const start = statSync(executable).size;
-  const content = readFileSync(file);
-  for (let offset = 0; offset < content.length; offset += CHUNK_SIZE) {
-    const frame = zstdCompressSync(content.subarray(offset, offset + CHUNK_SIZE), { params });
-    appendFileSync(executable, Buffer.concat([uint32(frame.length), frame]));
-  }
-  appendFileSync(executable, Buffer.concat([uint32(start), Buffer.from(MAGIC)]));
+  return zstdCompressSync(Buffer.concat([...numbers, ...included]), { params });
 }
 
 type Read = (offset: number, length: number) => Buffer;
+
+function decodeChunk(frame: Buffer, read: Read): Buffer {
+  const chunk = zstdDecompressSync(frame, { chunkSize: CHUNK_SIZE });
+  const content = Buffer.alloc(chunk.readUInt32LE(0));
+  const pages = pagesOf(content);
+  let next = 8 + 4 * pages.length;
+  for (const [i, page] of pages.entries()) {
+    const offset = chunk.readUInt32LE(8 + 4 * i);
+    if (offset === INCLUDED) next += chunk.copy(page, 0, next);
+    else page.set(read(offset, page.length));
+  }
+  if (crc32(content) !== chunk.readUInt32LE(4)) throw new Error("wrong checksum");
+  return content;
+}
+
+export function appendCompressed(executable: string, file: string): void {
+  const program = readFileSync(executable);
+  const known = new Map(pagesOf(program).map((page, i) => [keyOf(page), i * PAGE_SIZE]));
+  const content = readFileSync(file);
+  for (let offset = 0; offset < content.length; offset += CHUNK_SIZE) {
+    const frame = encodeChunk(content.subarray(offset, offset + CHUNK_SIZE), known);
+    appendFileSync(executable, Buffer.concat([uint32(frame.length), frame]));
+  }
+  appendFileSync(executable, Buffer.concat([uint32(program.length), Buffer.from(MAGIC)]));
+}
 
 /** Returns the offset and length of each compressed chunk. */
 function chunksOf(read: Read, fileSize: number): [offset: number, length: number][] {
@@ -74,7 +111,7 @@ function openChunks(fd: number): (() => Buffer)[] {
     return bytes;
   };
   return orDamaged(() => chunksOf(read, fstatSync(fd).size)).map(
-    (chunk) => () => orDamaged(() => zstdDecompressSync(read(...chunk), { chunkSize: CHUNK_SIZE })),
+    (chunk) => () => orDamaged(() => decodeChunk(read(...chunk), read)),
   );
 }
 

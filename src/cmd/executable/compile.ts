@@ -24,8 +24,14 @@ export const bytecodeOrderFile: string = sourceFile("cmd/executable/bytecode.ord
 export const nativeOrderFile: string = sourceFile("cmd/executable/native.order");
 
 export const buildFlags: Readonly<Record<Build, readonly string[]>> = {
-  // Scheduler plugins are code from disk.
-  native: ["--aot", "--aot-harden=bounds-checks", "--aot-allow-code-from-disk"],
+  native: [
+    "--aot",
+    "--aot-harden=bounds-checks",
+    // Scheduler plugins are code from disk.
+    "--aot-allow-code-from-disk",
+    // Stack traces keep their names, files and lines, but `toString` of a function has no code.
+    "--no-compile-function-source",
+  ],
   bytecode: ["--minify-syntax", "--minify-whitespace", "--bytecode"],
 };
 const orderFlags: Readonly<Record<Build, string>> = {
