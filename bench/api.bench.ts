@@ -38,6 +38,8 @@ const ROUNDS = 7;
 const NEW_CRD_DELAY = 6000;
 const MANY_PODS = 20_000;
 
+const hasGo = findPeer("go", "version") !== undefined;
+
 const log = (text: string) => console.error(`  ${text}`);
 
 /** Upstream's kube-apiserver and etcd, if both are installed. */
@@ -67,6 +69,7 @@ async function measure(
   if (busy > 0.9) log(`the client is what is measured: ${name}, ${what}`);
   lines.add(name, perSecond, what, "1/s", hasAims ? aim : "");
   lines.add(name, p99, `${what}: p99`, "ms", "", false);
+  if (load.alongside) return;
   if (!other) return lines.add(name, (cpu / requests) * 1000, `${what}: CPU time`, "ms", "", false);
   other.stop();
   lines.add(name, (await other.result).perSecond, `${what}: ${beside!.what} meanwhile`, "1/s", "");
@@ -96,6 +99,7 @@ async function session(
   const pass = async (namespace: string, lines: BuildLines) => {
     const client = await Client.make(server, namespace, cpus.client);
     for (const workload of workloads(namespace, sizes)) {
+      if (workload.inGo && !hasGo) continue;
       if (workload.request.path.endsWith("/databases")) await settled;
       await measure(client, workload, lines, hasAims && lines === cold);
     }

@@ -1,6 +1,6 @@
 // The executable of an earlier commit, as a benchmark's peer.
 import { constants, copyFileSync, existsSync, mkdirSync, renameSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 import { UsageError } from "../src/api/options/usage-error.ts";
 import { checkOutRelease, releaseInHistory } from "../test/e2e/support/release.ts";
 import { ok, root } from "./cluster.ts";
@@ -14,8 +14,9 @@ async function compileCommit(commit: string, cleanup: AsyncDisposableStack): Pro
   return join(dir, "dist/kubun");
 }
 
-/** Returns the path of a commit's executable, which is compiled once. */
+/** Returns the path of a commit's executable, which is compiled once. An absolute path stays. */
 export async function baselineExecutable(commit: string): Promise<string> {
+  if (isAbsolute(commit)) return commit;
   const file = join(
     root,
     ".cache/bench-baseline",

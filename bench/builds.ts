@@ -14,9 +14,9 @@ export const mainBuild: OwnBuild = { name: isOnDeno ? "Deno" : preferredBuild, p
 
 export const isBuild = (name: string): boolean => name === mainBuild.name || name === "bytecode";
 
-/** Has only the main build, unless that is the native one. */
+/** Has only the main build, unless that is the native one that the runner has built. */
 export async function bothBuilds(): Promise<OwnBuild[]> {
-  if (mainBuild.name !== "native") return [mainBuild];
+  if (mainBuild.name !== "native" || process.env.KUBUN_PROGRAM) return [mainBuild];
   return [mainBuild, { name: "bytecode", path: await bytecodeExecutable() }];
 }
 

@@ -12,6 +12,8 @@ import { scratchDirectory } from "./tasks/task.ts";
 
 const WRITERS = 16;
 const WATCHES = 30;
+const LISTED = 5000;
+const LISTS = 5;
 const AIM = "0.8 times REST";
 const data = { text: "x".repeat(1000) };
 
@@ -49,19 +51,9 @@ async function eventsPerSecond(client: Client, writer: Client, writes: number): 
 }
 
 const rates: Benchmark = async ({ quick }) => {
-  await using parts = new AsyncDisposableStack();
-  const directory = scratchDirectory(parts);
   await using server = await Server.make(ours, `0-${availableParallelism() - 1}`);
   await server.up();
-  const kubeconfig = join(directory, "kubeconfig");
-  const cluster = { server: `https://${server.host}`, "insecure-skip-tls-verify": true };
-  const config = {
-    clusters: [{ name: "bench", cluster }],
-    users: [{ name: "bench", user: { token: server.token } }],
-    contexts: [{ name: "bench", context: { cluster: "bench", user: "bench" } }],
-    "current-context": "bench",
-  };
-  writeFileSync(kubeconfig, JSON.stringify(config));
+  const kubeconfig = server.writeKubeconfig();
   using rest = await Client.connect("bench", { kubeconfig });
   using web = await Client.connect("bench", { kubeconfig, protocol: "grpc-web" });
   for (let i = 0; i < WRITERS; i++)
@@ -77,6 +69,18 @@ const rates: Benchmark = async ({ quick }) => {
       if (round === 0) continue;
       lines.add(client === web, patches, `patches, ${WRITERS} at once`, "1/s", AIM);
       lines.add(client === web, events, `events of ${WATCHES} watches`, "1/s", AIM);
+    }
+  for (let i = 0; i < (quick ? LISTED / 10 : LISTED); i++)
+    await rest.apply("v1/ConfigMap", {
+      metadata: { name: `map-${i}`, namespace: "kube-public" },
+      data,
+    });
+  for (let round = 0; round <= (quick ? 3 : 7); round++)
+    for (const client of [rest, web]) {
+      const lists = await perSecond(LISTS, async () => {
+        for (let i = 0; i < LISTS; i++) await client.in("v1/ConfigMap", "kube-public").list();
+      });
+      if (round > 0) lines.add(client === web, lists, "lists", "1/s", AIM);
     }
   return lines.rows("REST");
 };

@@ -16,9 +16,9 @@ const flags = {
   quick: bool(false, "end within a minute"),
   only: text("REGEX", "", "run only the workloads or groups of rows whose names match"),
   baseline: text(
-    "COMMIT",
+    "COMMIT|FILE",
     "",
-    `compare with the executable of this commit: ${withBaseline.join(", ")}`,
+    `compare with this executable, or that of this commit: ${withBaseline.join(", ")}`,
   ),
   json: text("FILE", "", "write the rows there too"),
 };
@@ -47,7 +47,7 @@ try {
   const chosen = args.length > 0 ? args : names;
   installPackages(packagesOfBenchmarks(chosen));
   if (isOnDeno) await buildDenoLauncher();
-  else await buildExecutable(preferredBuild);
+  else if (!process.env.KUBUN_PROGRAM) await buildExecutable(preferredBuild);
   const rows: Row[] = [];
   for (const name of chosen) {
     console.error(`bench ${name} ...`);

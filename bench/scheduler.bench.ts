@@ -41,7 +41,11 @@ async function endToEnd(chosen: readonly Workload[], quick: boolean): Promise<Ro
   const peer = findPeer("kube-scheduler");
   const lines = new Lines("scheduler", ", on an apiserver");
   const add = async (isOurs: boolean, command: readonly string[], workload: Workload) => {
-    const { rate, waits, cpu, memory, preempted } = await bind(command, workload, MAX_PODS);
+    const { rate, waits, cpu, memory, preempted, droppedEvents } = await bind(
+      command,
+      workload,
+      MAX_PODS,
+    );
     const { name, arrival = Number.POSITIVE_INFINITY } = workload;
     console.error(
       `${isOurs ? "kubun" : peer!.title}: ${name}: ${rate.toFixed(0)} pods/s, ${cpu.toFixed(2)} ms of CPU time per pod`,
@@ -51,6 +55,7 @@ async function endToEnd(chosen: readonly Workload[], quick: boolean): Promise<Ro
       lines.add(isOurs, quantile(waits, 0.99), `${name}, p99 until bound`, "ms", "", false);
     } else lines.add(isOurs, rate, name, "pods/s", "5 times upstream's");
     if (preempted > 0) lines.add(isOurs, preempted, `${name}, preempted`, "pods", "");
+    lines.add(isOurs, droppedEvents, `${name}, Scheduled Events dropped`, "%", "", false);
     lines.add(isOurs, cpu, `${name}, CPU time per pod`, "ms", "", false);
     lines.add(isOurs, memory, `${name}, memory`, "MiB", "< 500", false);
   };

@@ -3,11 +3,34 @@
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
+import { runSync } from "../../src/platform/process.ts";
+import { root } from "../cluster.ts";
+import { findPeer } from "../peers.ts";
 import { until } from "../processes.ts";
 import type { Load, LoadResult } from "./load.ts";
 import { role, roleBinding } from "./objects.ts";
 import type { Server } from "./servers.ts";
 import type { Watches, WatchResult } from "./watchers.ts";
+
+const script = (name: string): string[] => [process.execPath, join(import.meta.dirname, name)];
+
+let isGoClientBuilt = false;
+
+function goClient(): string {
+  const path = join(root, ".cache/bench-go-client");
+  if (!isGoClientBuilt) {
+    const { code, stderr } = runSync([
+      findPeer("go", "version")!.path,
+      "build",
+      "-o",
+      path,
+      join(import.meta.dirname, "go-client.go"),
+    ]);
+    if (code !== 0) throw new Error(`go build failed: ${stderr}`);
+  }
+  isGoClientBuilt = true;
+  return path;
+}
 
 /** A connected load generator. */
 export interface Running<T> extends Disposable {
@@ -50,28 +73,21 @@ export class Client {
   }
 
   load(load: Load): Promise<Running<LoadResult>> {
-    return this.#start("load.ts", load);
+    return this.#start(load.inGo ? [goClient()] : script("load.ts"), load);
   }
 
   watch(watches: Watches): Promise<Running<WatchResult>> {
-    return this.#start("watchers.ts", watches);
+    return this.#start(script("watchers.ts"), watches);
   }
 
-  async #start<T>(script: string, work: object): Promise<Running<T>> {
+  async #start<T>(program: string[], work: object): Promise<Running<T>> {
     const job = JSON.stringify({ ...work, host: this.server.host, token: this.#token });
-    const command = [
-      "taskset",
-      "-c",
-      this.#cpus,
-      process.execPath,
-      join(import.meta.dirname, script),
-      job,
-    ];
+    const command = ["taskset", "-c", this.#cpus, ...program, job];
     const child = Bun.spawn(command, { stdout: "pipe", stderr: "inherit" });
     const lines = createInterface(Readable.from(child.stdout))[Symbol.asyncIterator]();
     const line = async () => {
       const { done, value } = await lines.next();
-      if (done) throw new Error(`${script} failed against ${this.server.name}`);
+      if (done) throw new Error(`${program.at(-1)} failed against ${this.server.name}`);
       return value;
     };
     await line();

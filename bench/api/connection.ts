@@ -24,6 +24,7 @@ export interface Prepared {
   /** With the query. */
   path: string;
   accept?: string;
+  acceptsGzip?: boolean;
   type?: string;
   body?: string;
 }
@@ -67,7 +68,7 @@ export class Template {
   readonly #numbers: number[] = [];
 
   constructor(
-    { method, path, accept = "application/json", type, body }: Prepared,
+    { method, path, accept = "application/json", acceptsGzip, type, body }: Prepared,
     host: string,
     token: string,
   ) {
@@ -77,6 +78,7 @@ export class Template {
       ":path": path,
       ":authority": host,
       accept,
+      ...(acceptsGzip && { "accept-encoding": "gzip" }),
       authorization: `Bearer ${token}`,
     };
     const more = type

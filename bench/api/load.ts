@@ -15,6 +15,10 @@ export interface Load {
   inFlight?: number;
   /** The maximum request rate. */
   perSecond?: number;
+  /** Sends GETs with go-client.go instead. */
+  inGo?: boolean;
+  /** A GET that go-client.go repeats on the same connection meanwhile. */
+  alongside?: Prepared;
 }
 
 export interface Job extends Load {

@@ -113,6 +113,22 @@ export class Server implements AsyncDisposable {
     }
   }
 
+  /** Writes an administrator's kubeconfig with the context "bench", and returns its path. */
+  writeKubeconfig(): string {
+    const path = join(this.#dir, "kubeconfig");
+    const cluster = { server: `https://${this.host}`, "insecure-skip-tls-verify": true };
+    const config = {
+      apiVersion: "v1",
+      kind: "Config",
+      clusters: [{ name: "bench", cluster }],
+      users: [{ name: "bench", user: { token: this.token } }],
+      contexts: [{ name: "bench", context: { cluster: "bench", user: "bench" } }],
+      "current-context": "bench",
+    };
+    writeFileSync(path, JSON.stringify(config));
+    return path;
+  }
+
   get pids(): number[] {
     return this.#running.map((p) => p.pid);
   }

@@ -22,6 +22,7 @@ const FIRST = 300;
 const BULK = 2000;
 const MANY = 16;
 const NAME = `shop-${NUMBER}`;
+const PROTOBUF = "application/vnd.kubernetes.protobuf";
 const STRATEGIC = "application/strategic-merge-patch+json";
 
 const send = (
@@ -114,15 +115,35 @@ export function workloads(namespace: string, { changes, seconds }: Sizes): Workl
     { what: "list changing pods", ...list(), beside: changing("2") },
     {
       what: "list changing pods in protobuf",
-      ...list("", "application/vnd.kubernetes.protobuf"),
+      ...list("", PROTOBUF),
       beside: changing("3"),
+    },
+    {
+      what: "list changing pods with gzip",
+      request: { ...list().request, acceptsGzip: true },
+      seconds,
+      beside: changing("5"),
+    },
+    {
+      what: "list changing pods in protobuf with gzip",
+      request: { ...list("", PROTOBUF).request, acceptsGzip: true },
+      seconds,
+      beside: changing("6"),
     },
     { what: "list 500 changing pods", ...list("?limit=500"), beside: changing("4") },
     {
       what: "get a pod, one at a time, beside lists",
       ...get,
-      beside: { what: "lists", request: list().request },
-      aim: "≥ 3×",
+      inGo: true,
+      beside: { what: "lists", request: list().request, inGo: true },
+      aim: "≥ 2×",
+    },
+    {
+      what: "get a pod, one at a time, beside lists on its connection",
+      ...get,
+      inGo: true,
+      alongside: list().request,
+      aim: "≥ 2×",
     },
     { what: "delete a pod", request: { method: "DELETE", path: `${pods}/${NAME}` }, ...some },
   ];

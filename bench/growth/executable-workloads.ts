@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
 import type { Kinds } from "../../src/client/mod.ts";
 import { servicesOf } from "../../src/client/services.ts";
+import { commandFlags, commandWorkloads } from "./commands.ts";
 import type { RunningCluster } from "./executable.ts";
 import type { Workload } from "./meter.ts";
 import {
@@ -63,6 +64,7 @@ const fiveMore = (
 });
 
 export const executableSeries: Series[] = [
+  { flags: commandFlags, workloads: commandWorkloads },
   {
     flags: ["--control-plane-only"],
     workloads: [

@@ -1,15 +1,20 @@
-// Measures how fast a scheduler process binds a workload's pods, against an API server with an
-// on-disk store.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+// Measures how fast a scheduler process binds a workload's pods, against the executable's API server
+// and store.
+import { availableParallelism } from "node:os";
 import type * as coreV1 from "../../src/api/gen/core/v1.ts";
-import { InformerFactory } from "../../src/client/informer.ts";
-import { namespaces, nodes, pods, resource, services } from "../../src/client/resources.ts";
+import { HttpTransport } from "../../src/client/http.ts";
+import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
+import {
+  coreEvents,
+  namespaces,
+  nodes,
+  pods,
+  resource,
+  services,
+} from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
-import { Store } from "../../src/store/mod.ts";
-import { startApiServer } from "../../src/testing/api-server.ts";
 import { freePorts } from "../../src/testing/ports.ts";
+import { ours, Server } from "../api/servers.ts";
 import { cpuSecondsOf, memoryOf, until } from "../processes.ts";
 import { gatedPod, nodeOf, otherPod, pauseOf, pod, podOf, serviceOf } from "./objects.ts";
 import type { Workload } from "./workloads.ts";
@@ -21,6 +26,8 @@ const CONCURRENCY = 64;
  * for many pods that are not bound yet.
  */
 const slowScheduler = { pods: 1000, milliseconds: 5000 };
+/** Milliseconds without a new Event, after which the rest count as dropped. */
+const EVENT_QUIET_TIME = 500;
 const PROBE = "probe";
 /** There are no service accounts, PriorityClasses or kubelets here. */
 const disabledAdmission = ["ServiceAccount", "TaintNodesByCondition", "Priority"];
@@ -34,6 +41,8 @@ export interface BindResult {
   cpu: number;
   /** Pods that the scheduler has deleted. */
   preempted: number;
+  /** The percentage of the bound pods that have got no Scheduled Event. */
+  droppedEvents: number;
   /** The scheduler's final PSS, in MiB. */
   memory: number;
 }
@@ -110,6 +119,19 @@ async function backgroundEvent(api: ApiTransport, workload: Workload, i: number)
   await resource(api, pods, "sched-0").delete(pod.metadata.name!);
 }
 
+/** Waits until there are `expected` of them, or until no more arrive. */
+async function countScheduledEvents(api: ApiTransport, expected: number): Promise<number> {
+  for (let before = -1; ; await Bun.sleep(EVENT_QUIET_TIME)) {
+    const { items } = await api.list(
+      { ...coreEvents, metadataOnly: true },
+      { fieldSelector: "reason=Scheduled" },
+    );
+    const count = items.filter(({ metadata }) => metadata.name!.startsWith("pod-")).length;
+    if (count >= expected || count === before) return Math.min(count, expected);
+    before = count;
+  }
+}
+
 /**
  * @param command the scheduler's command, without the common flags
  * @param max the maximum number of measured pods
@@ -120,13 +142,11 @@ export async function bind(
   max: number,
 ): Promise<BindResult> {
   await using cleanup = new AsyncDisposableStack();
-  const dataDir = mkdtempSync(join(tmpdir(), "kubun-bench-scheduler-"));
-  cleanup.defer(() => rmSync(dataDir, { recursive: true, force: true }));
-  const store = new Store({ dataDir });
-  await store.start();
-  cleanup.defer(() => store.stop());
-  const server = cleanup.use(await startApiServer({ store: store.client(), disabledAdmission }));
-  const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
+  const server = cleanup.use(await Server.make(ours, `0-${availableParallelism() - 1}`));
+  await server.up([`--disable-admission-plugins=${disabledAdmission}`]);
+  const kubeconfig = server.writeKubeconfig();
+  const api = new HttpTransport(await loadKubeconfig(kubeconfig));
+  cleanup.defer(() => api.close());
   const measured = Math.min(workload.measured, max);
   await fill(api, workload, measured);
 
@@ -135,25 +155,32 @@ export async function bind(
   const waits: number[] = [];
   let started: { at: number; cpu: number } | undefined;
   let [last, preempted] = [0, 0];
-  const informers = new InformerFactory(api);
-  informers.for(pods).on({
-    update(_, { metadata: { name = "" }, spec }) {
-      if (!spec.nodeName || !(waiting.delete(name) || name === PROBE)) return;
+  let failure: unknown;
+  const stopped = new AbortController();
+  cleanup.defer(() => stopped.abort());
+  const { resourceVersion } = (await api.list(pods, { limit: 1 })).metadata;
+  const follow = async (): Promise<void> => {
+    // Only the metadata of bound pods, so that this process takes little from the others.
+    const options = { resourceVersion, fieldSelector: "spec.nodeName!=" };
+    for await (const { type, object } of api.watch(
+      { ...pods, metadataOnly: true },
+      options,
+      stopped.signal,
+    )) {
+      const { name = "" } = object.metadata;
+      if (type === "DELETED" && name.startsWith("pod-")) preempted++;
+      if (type !== "ADDED" || !(waiting.delete(name) || name === PROBE)) continue;
       last = performance.now();
       started ??= { at: last, cpu: cpuSecondsOf([scheduler.pid]) };
       if (sent.has(name)) waits.push(last - sent.get(name)!);
-    },
-    delete({ metadata }) {
-      if (metadata.name!.startsWith("pod-")) preempted++;
-    },
-  });
-  informers.start();
-  cleanup.defer(() => informers.stop());
-  await informers.synced();
+    }
+    throw new Error("the watch of the pods has ended");
+  };
+  follow().catch((error: unknown) => (failure = error));
 
   const [port] = freePorts(1);
   const flags = [
-    `--kubeconfig=${server.kubeconfig}`,
+    `--kubeconfig=${kubeconfig}`,
     `--secure-port=${port}`,
     "--bind-address=127.0.0.1",
     "--leader-elect=false",
@@ -161,6 +188,7 @@ export async function bind(
   const scheduler = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
   const waitUntil = <T>(what: string, condition: () => T | undefined) =>
     until(`${command[0]} has not ${what}`, 300, async () => {
+      if (failure) throw failure;
       if (scheduler.exitCode !== null)
         throw new Error(`${command.join(" ")} ended with ${scheduler.exitCode}`);
       return condition();
@@ -188,7 +216,9 @@ export async function bind(
     // The first victim of a short run may not be gone yet.
     if (workload.preempts)
       await until(`${command[0]} has preempted no pod`, 10, async () => preempted > 0 || undefined);
-    return { rate, waits, cpu: spent, preempted, memory: memoryOf([scheduler.pid]).pss };
+    const memory = memoryOf([scheduler.pid]).pss;
+    const droppedEvents = 100 * (1 - (await countScheduledEvents(api, boundPods)) / boundPods);
+    return { rate, waits, cpu: spent, preempted, droppedEvents, memory };
   } finally {
     clearInterval(timer);
     await background;

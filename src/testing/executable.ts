@@ -11,5 +11,7 @@ export const isOnDeno: boolean = process.env.KUBUN_E2E_DENO === "1";
 
 /**
  * The test and benchmark runners compile it first. Before a plain `bun test`, run `npm run build`.
+ * KUBUN_PROGRAM chooses another.
  */
-export const executable: string = isOnDeno ? denoLauncher : join(root, "dist/kubun");
+export const executable: string =
+  process.env.KUBUN_PROGRAM ?? (isOnDeno ? denoLauncher : join(root, "dist/kubun"));
