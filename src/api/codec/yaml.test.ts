@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { parseJson } from "./exact.ts";
-import { decodeYaml, encodeYaml } from "./yaml.ts";
+import { decodeYaml, encodeWithLibrary, encodeYaml } from "./yaml.ts";
 
 test("scalars read as Go's YAML reads them", () => {
   const text =
@@ -101,4 +101,48 @@ test.each([
   ["a: [\n1]\nb: 2\nc: @x\n", "line 4"],
 ])("the error of %j is in %s", (text, line) => {
   expect(() => decodeYaml(text)).toThrow(`yaml: ${line}:`);
+});
+
+test("the block structure is written as the library writes it", () => {
+  const pieces = [
+    "a",
+    "y",
+    "No",
+    "e",
+    "1",
+    "-",
+    ".",
+    "/",
+    "_",
+    " ",
+    "\n",
+    "\t",
+    ":",
+    "#",
+    '"',
+    "%",
+    "---",
+    "<<",
+    "é",
+  ];
+  const text = fc.oneof(fc.string({ unit: fc.constantFrom(...pieces), maxLength: 5 }), fc.string());
+  const { record } = fc.letrec<{ value: unknown; record: object }>((tie) => ({
+    value: fc.oneof(
+      { depthSize: "small" },
+      text,
+      fc.oneof(
+        fc.integer(),
+        fc.double({ noNaN: true }),
+        fc.bigInt(),
+        fc.constantFrom(true, null, undefined),
+      ),
+      fc.array(tie("value"), { maxLength: 3 }),
+      tie("record"),
+    ),
+    record: fc.dictionary(text, tie("value"), { maxKeys: 4, noNullPrototype: true }),
+  }));
+  fc.assert(
+    fc.property(record, (value) => void expect(encodeYaml(value)).toBe(encodeWithLibrary(value))),
+    { numRuns: 300 },
+  );
 });

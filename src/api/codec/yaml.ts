@@ -5,6 +5,7 @@ import { Document, Scalar, type Tags, visit } from "yaml";
 import { decodeText } from "../../platform/text.ts";
 import type { Serializer } from "./serializer.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
+import { encodeBlocks } from "./yaml-blocks.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";
 import { parseYamlSyntax } from "./yaml-syntax.ts";
 import { MAX_YAML_DEPTH, YamlConverter, YamlValueError } from "./yaml-value.ts";
@@ -159,7 +160,10 @@ export function decodeYaml(
 }
 
 /** YAML text of a JSON value, keys sorted. */
-export function encodeYaml(value: unknown): string {
+export const encodeYaml = (value: unknown): string => encodeBlocks(value, encodeWithLibrary);
+
+/** The same as `encodeYaml`, but several times slower. */
+export function encodeWithLibrary(value: unknown): string {
   const document = new Document(value, {
     version: "1.1",
     sortMapEntries: true,
