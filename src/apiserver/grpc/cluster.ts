@@ -9,7 +9,7 @@ import {
 } from "../../api/rules/connection.ts";
 import { isNotFound, StatusError } from "../../api/status.ts";
 import { type StoreClient, StoreError } from "../../client/etcd/store-client.ts";
-import { type Collection, collection, nodes, pods } from "../../client/resources.ts";
+import { type Collection, collection, namespaces, nodes, pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import {
   Cluster,
@@ -151,12 +151,14 @@ export function clusterService(
         const { scheduling } = requireExplainers();
         const pod = await podToExplain(api, request);
         const cached = await cacheReader(rest, verbs, context, pods);
-        return rest.runWithRequestLimits(context, () => scheduling(cached, pod));
+        return scheduling(cached, pod);
       }),
 
     explainReachability: (request, context) =>
       asCaller(context, async (api) => {
-        const result = await requireExplainers().reachability(api, connectionOf(request));
+        const connection = connectionOf(request);
+        const cached = await cacheReader(rest, verbs, context, namespaces);
+        const result = await requireExplainers().reachability(cached, connection);
         return withoutVerdict(
           result,
           (await hasPoliciesInEtcd(api)) ? POLICIES_IN_ETCD : undefined,
@@ -164,9 +166,10 @@ export function clusterService(
       }),
 
     listBlockedPorts: ({ namespace }, context) =>
-      asCaller(context, async (api) => ({
-        ports: await requireExplainers().blockedPorts(api, namespace),
-      })),
+      asCaller(context, async () => {
+        const cached = await cacheReader(rest, verbs, context, pods);
+        return { ports: await requireExplainers().blockedPorts(cached, namespace) };
+      }),
 
     async health(_, context) {
       await checkMetrics(context);

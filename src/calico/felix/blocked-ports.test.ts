@@ -1,7 +1,8 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { PROXY_MODE_ANNOTATION } from "../../api/rules/proxy-mode.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { type ClusterObjects, findBlockedPorts } from "./blocked-ports.ts";
+import { Graph } from "./graph/graph.ts";
 
 const NODE = "192.0.2.1";
 
@@ -27,7 +28,10 @@ const gateway = {
   },
 };
 
-function closedTo(ingress: object[], { others = [] as object[], mode = "" } = {}): string[] {
+async function closedTo(
+  ingress: object[],
+  { others = [] as object[], mode = "" } = {},
+): Promise<string[]> {
   const objects = {
     namespaces: [],
     serviceAccounts: [],
@@ -39,7 +43,7 @@ function closedTo(ingress: object[], { others = [] as object[], mode = "" } = {}
       ...others,
     ],
   };
-  return findBlockedPorts("x", objects as unknown as ClusterObjects)
+  return (await findBlockedPorts("x", objects as unknown as ClusterObjects))
     .flatMap(({ closedToPods, closedToGateway }) => [
       closedToPods && "pods",
       closedToGateway && "gateway",
@@ -63,18 +67,40 @@ test.each<[string, object[], string[]]>([
     [],
   ],
   ["the port", [{ ports: [{ port: 80 }] }], []],
-])("a policy that allows %s closes the port to the other clients", (_, ingress, expected) => {
-  expect(closedTo(ingress)).toEqual(expected);
+])("a policy that allows %s closes the port to the other clients", async (_, ingress, expected) => {
+  expect(await closedTo(ingress)).toEqual(expected);
 });
 
-test("an egress policy of kube-system closes the port to the gateway", () => {
+test("an egress policy of kube-system closes the port to the gateway", async () => {
   const denyEgress = {
     metadata: { name: "p", namespace: "kube-system" },
     spec: { podSelector: {}, policyTypes: ["Egress"] },
   };
-  expect(closedTo([{}], { others: [denyEgress] })).toEqual(["gateway"]);
+  expect(await closedTo([{}], { others: [denyEgress] })).toEqual(["gateway"]);
 });
 
-test("a node in userspace mode blocks nothing", () => {
-  expect(closedTo([], { mode: "userspace" })).toEqual([]);
+test("a closed port is not tried from each kind of pod", async () => {
+  const names = Array.from({ length: 200 }, (_, i) => `app${i}`);
+  const objects = {
+    namespaces: [],
+    serviceAccounts: [],
+    nodes: [],
+    pods: names.map((name, i) => pod(name, `10.0.1.${i}`)),
+    endpointSlices: names.map((name, i) => slice(SERVICE_NAME_LABEL, `10.0.1.${i}`, name)),
+    networkPolicies: [
+      {
+        metadata: { name: "p", namespace: "x" },
+        spec: { podSelector: {}, ingress: fromApp("none") },
+      },
+    ],
+  };
+  using lookups = spyOn(Graph.prototype, "membersAt");
+  expect(await findBlockedPorts("x", objects as unknown as ClusterObjects)).toHaveLength(
+    names.length,
+  );
+  expect(lookups.mock.calls.length).toBeLessThan(20 * names.length);
+});
+
+test("a node in userspace mode blocks nothing", async () => {
+  expect(await closedTo([], { mode: "userspace" })).toEqual([]);
 });

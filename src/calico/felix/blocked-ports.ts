@@ -8,8 +8,11 @@ import { type Family, familyOf, formatAddress } from "../../api/rules/ip.ts";
 import { nodesWithoutPolicies } from "../../api/rules/proxy-mode.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { keyOf } from "../../client/resources.ts";
+import { forEachInSlices } from "../../platform/time/slices.ts";
+import { ClientIndex } from "./client-index.ts";
 import { podAddresses } from "./convert/kubernetes.ts";
 import { type Verdict, verdicts } from "./graph/verdict.ts";
+import type { EntityMatch } from "./model/types.ts";
 import { explainVerdict, type PolicyGraph, type PolicyObjects, policyGraph } from "./reach.ts";
 
 export interface ClusterObjects extends PolicyObjects {
@@ -33,27 +36,34 @@ const distinct = <T>(items: readonly T[], key: (item: T) => string): T[] => [
 
 class PortEvaluator {
   readonly #policies: PolicyGraph;
-  readonly #pods: ReadonlyMap<string, coreV1.Pod>;
+  readonly #pods = new Map<string, coreV1.Pod>();
   /** An address of each kind of pod, and of each network set. */
-  readonly #clients: readonly string[];
+  readonly #clients = new ClientIndex();
   /** The addresses of the gateway's pods. Each control plane machine has one. */
-  readonly #gateways: readonly string[];
+  readonly #gateways: string[] = [];
   readonly #unenforced: ReadonlySet<string | undefined>;
 
   constructor(objects: ClusterObjects) {
-    const running = objects.pods.filter((pod) => podAddresses(pod).length > 0);
-    const clients = distinct(running, identityOf);
-    const networks = (objects.networkSets ?? []).flatMap(({ spec }) => spec?.nets?.[0] ?? []);
     this.#policies = policyGraph(objects);
-    const gateways = running.filter(isGatewayPod);
-    for (const pod of [...clients, ...gateways]) this.#policies.addPod(pod);
-    this.#pods = new Map(running.map((pod) => [keyOf(pod), pod]));
-    this.#clients = [
-      ...clients.flatMap(podAddresses),
-      ...networks.map((net) => net.split("/")[0]!),
-    ];
-    this.#gateways = gateways.flatMap(podAddresses);
     this.#unenforced = new Set(nodesWithoutPolicies(objects.nodes));
+  }
+
+  async addClients({ pods, networkSets = [] }: ClusterObjects): Promise<void> {
+    const { graph, addPod } = this.#policies;
+    const identities = new Set<string>();
+    await forEachInSlices(pods, (pod) => {
+      const addresses = podAddresses(pod);
+      if (addresses.length === 0) return;
+      this.#pods.set(keyOf(pod), pod);
+      const identity = identityOf(pod);
+      if (isGatewayPod(pod)) this.#gateways.push(...addresses);
+      else if (identities.has(identity)) return;
+      identities.add(identity);
+      addPod(pod);
+      for (const address of addresses) this.#clients.add(graph, address);
+    });
+    for (const net of networkSets.flatMap(({ spec }) => spec?.nets?.[0] ?? []))
+      this.#clients.add(graph, net.split("/")[0]!);
   }
 
   /** The pods of a slice for which the verdicts can differ. */
@@ -65,13 +75,12 @@ class PortEvaluator {
     return distinct(pods, identityOf);
   }
 
-  /** An address of each network that the pod's rules name. */
-  #namedAddresses(destination: string): string[] {
+  /** What the pod's ingress rules ask of a client. */
+  #sourcesOf(destination: string): EntityMatch[] {
     return (this.#policies.graph.endpointAt(destination)?.ingress ?? [])
       .flatMap(({ policies }) => policies)
       .flatMap(({ ingress = [] }) => ingress)
-      .flatMap(({ source }) => source?.nets ?? [])
-      .map(({ family, base }) => formatAddress({ family, value: base }));
+      .flatMap(({ source }) => source ?? []);
   }
 
   evaluate(pod: coreV1.Pod, protocol: number, destinationPort: number): Blockage {
@@ -85,9 +94,13 @@ class PortEvaluator {
       source !== destination && familyOf(source) === family && from(source).allowed;
     // A policy that admits the pod's own namespace is sound even while the pod is alone there.
     addPod({ ...pod, metadata: { ...pod.metadata, name: "" }, status: { podIP: replica[family] } });
+    const sources = this.#sourcesOf(destination);
+    const named = sources
+      .flatMap(({ nets = [] }) => nets)
+      .map(({ family, base }) => formatAddress({ family, value: base }));
     const isOpen =
-      [outsider[family], replica[family], ...this.#namedAddresses(destination)].some(mayConnect) ||
-      this.#clients.some(mayConnect);
+      [outsider[family], replica[family], ...named].some(mayConnect) ||
+      this.#clients.candidates(sources, destination).some(mayConnect);
     const denialOf = (source: string): Verdict | undefined => {
       const { egress, ingress } = judge(source);
       return [egress, ingress].find((verdict) => verdict?.allowed === false);
@@ -103,13 +116,17 @@ class PortEvaluator {
 }
 
 /** @param inNamespace that of the Services, or "" for all */
-export function findBlockedPorts(inNamespace: string, objects: ClusterObjects): BlockedPort[] {
+export async function findBlockedPorts(
+  inNamespace: string,
+  objects: ClusterObjects,
+): Promise<BlockedPort[]> {
   const evaluator = new PortEvaluator(objects);
+  await evaluator.addClients(objects);
   const found: BlockedPort[] = [];
-  for (const slice of objects.endpointSlices) {
+  await forEachInSlices(objects.endpointSlices, (slice) => {
     const { namespace = "", labels } = slice.metadata;
     const service = labels?.[SERVICE_NAME_LABEL];
-    if (!service || (inNamespace && namespace !== inNamespace)) continue;
+    if (!service || (inNamespace && namespace !== inNamespace)) return;
     for (const pod of evaluator.podsOf(slice))
       for (const { name: portName = "", port, protocol = "TCP" } of slice.ports ?? []) {
         if (!port) continue;
@@ -117,6 +134,6 @@ export function findBlockedPorts(inNamespace: string, objects: ClusterObjects): 
         if (blockage.closedToPods || blockage.closedToGateway)
           found.push({ namespace, service, portName, pod: pod.metadata.name!, port, ...blockage });
       }
-  }
+  });
   return found;
 }
