@@ -82,6 +82,8 @@ export interface KubeletOptions
   adaptStatus?: AdaptStatus | undefined;
   /** Called with each state of a pod that is read from the runtime. */
   onPodObserved?: ((pod: RuntimePod) => void) | undefined;
+  /** Resolves if a running container is seen to work. That ends its `unprobedReadyDelay`. */
+  whenWorking?: ((containerId: string) => Promise<void> | undefined) | undefined;
   /**
    * Whether the settings may still be undone. Meanwhile, an eviction threshold that is met is a
    * finding, and evicts no pod.

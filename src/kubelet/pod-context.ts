@@ -109,6 +109,7 @@ export function podContext(
     onResultChanged: deps.onProbeResultChanged,
     readyDelay: new ReadyDelay({
       delay: o.unprobedReadyDelay,
+      whenWorking: o.whenWorking,
       refresh: (uid) => pleg.refresh(uid),
       onChecked: deps.onProbeResultChanged,
       clock,

@@ -10,6 +10,7 @@ import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { identifyProcess } from "../../platform/process.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
+import { UNPROBED_READY_DELAY } from "../../pod/probe-results.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
 import { PLACEHOLDER_PROGRAM, SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
 import { type AddonComponent, isSystemNamespace } from "../kubeadm/images.ts";
@@ -25,6 +26,9 @@ import {
 import { withPlaceholders } from "./placeholder.ts";
 
 const log = logger("kubun");
+
+/** After this, the kubelet takes the container for ready in any case. */
+const READY_POLL = { interval: 10, timeout: UNPROBED_READY_DELAY };
 
 /** The names under which `kubun logs` finds the components. */
 const loggerNames: Readonly<Record<string, string>> = {
@@ -55,6 +59,8 @@ interface Entry {
   isStopped?: true;
   component?: ContainerComponent;
   hasStarted?: true;
+  /** Resolves if the component starts and becomes ready at once. */
+  working: PromiseWithResolvers<void>;
 }
 
 const wordsOf = (pid: number, file: "cmdline" | "environ"): string[] =>
@@ -116,7 +122,7 @@ export class BuiltInContainers implements Component {
         this.#end(id, entry, true);
     if (!this.#cri || !isSystemNamespace(namespace)) return;
     for (const { id } of running.filter(({ id }) => !this.#entries.has(id))) {
-      const entry: Entry = { podUid: uid };
+      const entry: Entry = { podUid: uid, working: Promise.withResolvers() };
       this.#entries.set(id, entry);
       this.#run(id, entry).catch((error: unknown) => {
         if (entry.isStopped) return;
@@ -124,6 +130,10 @@ export class BuiltInContainers implements Component {
         this.#entries.delete(id);
       });
     }
+  }
+
+  whenWorking(containerId: string): Promise<void> | undefined {
+    return this.#entries.get(containerId)?.working.promise;
   }
 
   async stop(): Promise<void> {
@@ -155,6 +165,8 @@ export class BuiltInContainers implements Component {
       entry.component = component;
       await component.start();
       entry.hasStarted = true;
+      const isSettled = (): boolean => entry.isStopped || component.notReady() === undefined;
+      if ((await pollUntil(isSettled, READY_POLL)) && !entry.isStopped) entry.working.resolve();
     } catch (error) {
       if (entry.isStopped) return;
       container.log.error("Failed to start", error);

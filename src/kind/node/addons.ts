@@ -156,6 +156,7 @@ async function createComponents(
         ...ignoredFieldWarnings(pod),
       ],
       adaptStatus: withoutPlaceholders,
+      whenWorking: (id) => containers.whenWorking(id),
       onPodObserved: (pod) => containers.observe(pod),
     },
   });

@@ -12,9 +12,11 @@ function started(fields: Partial<coreV1.Container> = {}, isReportedReady = false
   const clock = new SimulatedClock();
   const run = { ...container("a"), startedAt: clock.now() };
   const runtime: { now?: RuntimePod | undefined } = { now: runtimePod([sandbox()], [run]) };
+  const working = Promise.withResolvers<void>();
   const delay = new ReadyDelay({
     delay: podOptions.unprobedReadyDelay.fallback,
     refresh: async () => runtime.now ?? Promise.reject(new Error("the runtime is down")),
+    whenWorking: () => working.promise,
     onChecked() {},
     clock,
   });
@@ -26,7 +28,7 @@ function started(fields: Partial<coreV1.Container> = {}, isReportedReady = false
     await nextTurn();
     return delay.isWaiting(run.id);
   };
-  return { run, runtime, waitsAfter };
+  return { run, runtime, waitsAfter, working };
 }
 
 test.each([{}, { livenessProbe: { exec: {} } }])(
@@ -43,6 +45,14 @@ test.each(["readinessProbe", "startupProbe"])(
     expect(await started({ [name]: { exec: {} } }).waitsAfter(0)).toBe(false);
   },
 );
+
+test("a container that is seen to work waits no longer", async () => {
+  const { working, waitsAfter } = started();
+  expect(await waitsAfter(100)).toBe(true);
+  working.resolve();
+  await nextTurn();
+  expect(await waitsAfter(1)).toBe(false);
+});
 
 test("a container is not ready if it has exited, and the kubelet has not heard of that", async () => {
   const { run, runtime, waitsAfter } = started();

@@ -10,6 +10,8 @@ import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod
 export interface ReadyDelayOptions {
   /** Milliseconds from the container's start. */
   delay: number;
+  /** Resolves if the container is seen to work, so that the rest of the delay would show nothing. */
+  whenWorking?: ((id: string) => Promise<void> | undefined) | undefined;
   /** Reads the pod from the runtime, because the kubelet may not have heard of an exit yet. */
   refresh(podUid: string): Promise<RuntimePod>;
   /** Called after such a read, whatever it found. */
@@ -72,7 +74,13 @@ export class ReadyDelay {
     // After a kubelet restart, a ready container stays so, even if the wall clock was set back.
     if (reportedStatus(pod, id)?.ready) return;
     const left = delay - Math.max(0, clock.now() - startedAt);
-    if (left > 0) this.#wait(pod.metadata.uid!, id, left);
+    if (left <= 0) return;
+    this.#wait(pod.metadata.uid!, id, left);
+    void this.#o.whenWorking?.(id)?.then(() => {
+      if (!this.#waiting.has(id)) return;
+      this.#waiting.get(id)!.cancel();
+      this.#wait(pod.metadata.uid!, id, 0);
+    });
   }
 
   #wait(podUid: string, id: string, ms: number): void {

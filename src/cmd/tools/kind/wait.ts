@@ -1,16 +1,17 @@
 // The last step of `kind create cluster`.
-import type * as core from "../../../api/gen/core/v1.ts";
 import { isReady } from "../../../api/rules/conditions.ts";
 import { HttpTransport } from "../../../client/http.ts";
+import { InformerFactory } from "../../../client/informer.ts";
 import { parseKubeconfig } from "../../../client/kubeconfig.ts";
-import { builtin } from "../../../client/resources.ts";
+import { pods } from "../../../client/resources.ts";
 import { adminKubeconfig } from "../../../cluster/credentials/kubeconfig/admin.ts";
 import type { KindCluster } from "../../../kind/clusters/clusters.ts";
 import { isSystemNamespace } from "../../../kind/kubeadm/images.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
 import { log } from "./log.ts";
 
-const POLL_INTERVAL = 100;
+/** Milliseconds between two looks at the informer's cache. */
+const POLL_INTERVAL = 5;
 
 /** As in kind, a timeout is only a warning. */
 export async function waitForSystemPods(
@@ -24,17 +25,20 @@ export async function waitForSystemPods(
     dir.file("admin.kubeconfig"),
   );
   const api = new HttpTransport(config);
-  async function areReady(): Promise<boolean> {
-    const { items } = await api.list(builtin("v1/Pod"));
-    const pods = (items as core.Pod[]).filter(({ metadata }) =>
-      isSystemNamespace(metadata.namespace),
-    );
-    return pods.length > 0 && pods.every(isReady);
+  const informers = new InformerFactory(api);
+  const informer = informers.for(pods);
+  informers.start();
+  function areReady(): boolean {
+    const system = informer.lister
+      .list()
+      .filter(({ metadata }) => isSystemNamespace(metadata.namespace));
+    return system.length > 0 && system.every(isReady);
   }
   try {
     if (!(await pollUntil(areReady, { interval: POLL_INTERVAL, timeout })))
       log("WARNING: Timed out waiting for the system pods to be Ready");
   } finally {
+    await informers.stop();
     api.close();
   }
 }
