@@ -120,6 +120,7 @@ export function formatIssues(source: string, issues: readonly Issue[]): string {
   return issues
     .toSorted((a, b) => a.offset - b.offset)
     .map(({ offset, message }) => {
+      if (source === "") return `ERROR: <input>:1:0: ${message}`;
       const before = [...source.slice(0, offset)].join("");
       const line = before.split("\n").length;
       const column = [...before.slice(before.lastIndexOf("\n") + 1)].length;

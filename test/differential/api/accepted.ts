@@ -44,6 +44,7 @@ const TIME = /^"\d{4}-/;
 const OWNERSHIP = /^(absent$|\{\}$|\[?\{"|")/;
 const OK_OR_OTHER_ERRORS = /^(20[01]$|422 \()/;
 const MANAGERS = "metadata.managedFields";
+const BOTH_GROUPS = /(?=.*"apiVersion":"v1")(?=.*"apiVersion":"events\.k8s\.io)/;
 const GENERATION = "metadata.generation";
 const UPDATES = /^(update|merge|strategic|jsonPatch|apply)$/;
 const SCALABLE = /^(Deployment|ReplicaSet|StatefulSet|ReplicationController|Widget)$/;
@@ -423,6 +424,32 @@ const apiDifferences: readonly Row<Pattern>[] = [
     difference:
       "An update that only changes a CSR's `certificate` or a webhook's `caBundle` between `\"\"` and absent causes no watch event and no new generation.",
     reason: "Upstream stores the empty value, but omits it from the JSON of the object.",
+  },
+  {
+    accepts: [object("ResourceSlice", GENERATION, NUMBER, NUMBER, { isUnchanged: true })],
+    difference:
+      "An update of a ResourceSlice that only sets fields of disabled features causes no new generation.",
+    reason: "Upstream compares the specs before it drops those fields.",
+  },
+  {
+    accepts: [
+      object("Event", MANAGERS, BOTH_GROUPS, new RegExp(`^(?!${BOTH_GROUPS.source})`)),
+      object("Event", MANAGERS, /^\[/, ABSENT, { isUnchanged: true }),
+    ],
+    difference: "An Event keeps the managers that wrote it through the other API group.",
+    reason: "Upstream cannot convert their fields between the groups, and forgets them.",
+  },
+  {
+    accepts: [
+      object(/^Resource(Claim\w*|Slice)$/, MANAGERS, OWNERSHIP, /v1beta/, {
+        hasEmpty: true,
+        isUnchanged: true,
+      }),
+    ],
+    difference:
+      "An update that only adds an empty list inside an atomic one takes it from the managers of other API versions too.",
+    reason:
+      "Upstream takes it only from those of the same version, because its conversion drops the empty list.",
   },
   {
     accepts: [

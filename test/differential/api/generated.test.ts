@@ -19,7 +19,6 @@ import { ruleCosts } from "./rule-costs.ts";
 import { type Servers, startServers } from "./servers.ts";
 import { Session } from "./session.ts";
 import { spellings } from "./spellings.ts";
-import { servedVersions } from "./versions.ts";
 import { generatorsNeedingSockets, isWeb } from "./web-server.ts";
 import { webhookComparisons } from "./webhook-replies.ts";
 import { startWebhookServer, type WebhookServer } from "./webhook-server.ts";
@@ -29,7 +28,6 @@ const generators = {
   customResources,
   celRules,
   ruleCosts,
-  servedVersions,
   validatingPolicies,
   mutatingPolicies,
   spellings,

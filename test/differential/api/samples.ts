@@ -35,6 +35,11 @@ const binding = {
   subjects: [{ kind: "User", name: "u" }],
 };
 const claimSpec = { devices: { requests: [{ name: "r", exactly: { deviceClassName: "c" } }] } };
+const slice = {
+  driver: "d.example.com",
+  nodeName: "n",
+  pool: { name: "p", generation: 1, resourceSliceCount: 1 },
+};
 const pod = { kind: "Pod", name: "p", namespace: "default" };
 const subject = { kind: "User", user: { name: "nobody" } };
 
@@ -316,14 +321,7 @@ export const samples: Readonly<Record<string, object | object[]>> = {
   },
   "resource.k8s.io/v1/ResourceClaim": { spec: claimSpec },
   "resource.k8s.io/v1/ResourceClaimTemplate": { spec: { spec: claimSpec } },
-  "resource.k8s.io/v1/ResourceSlice": {
-    spec: {
-      driver: "d.example.com",
-      nodeName: "n",
-      pool: { name: "p", generation: 1, resourceSliceCount: 1 },
-      devices: [{ name: "d" }],
-    },
-  },
+  "resource.k8s.io/v1/ResourceSlice": { spec: { ...slice, devices: [{ name: "d" }] } },
   "scheduling.k8s.io/v1/PriorityClass": { value: 1 },
   "storage.k8s.io/v1/CSIDriver": { spec: {} },
   "storage.k8s.io/v1/CSINode": { spec: { drivers: [{ name: "d.example.com", nodeID: "n" }] } },
@@ -338,5 +336,16 @@ export const samples: Readonly<Record<string, object | object[]>> = {
   },
   "storagemigration.k8s.io/v1/StorageVersionMigration": {
     spec: { resource: { group: "example.com", resource: "things" } },
+  },
+};
+
+const flatClaimSpec = { devices: { requests: [{ name: "r", deviceClassName: "c" }] } };
+
+/** Of the beta versions whose fields differ from those of `v1`. */
+export const betaSamples: Readonly<Record<string, object>> = {
+  "resource.k8s.io/v1beta1/ResourceClaim": { spec: flatClaimSpec },
+  "resource.k8s.io/v1beta1/ResourceClaimTemplate": { spec: { spec: flatClaimSpec } },
+  "resource.k8s.io/v1beta1/ResourceSlice": {
+    spec: { ...slice, devices: [{ name: "d", basic: {} }] },
   },
 };

@@ -31,6 +31,13 @@ export interface Servers extends AsyncDisposable {
 
 const BETA_POLICIES = "admissionregistration.k8s.io/v1beta1=true";
 
+/** The gates of the kinds that are served only in a beta version, or only with a gate, in some release. */
+const gatesOfBetaKinds = {
+  ClusterTrustBundle: true,
+  DynamicResourceAllocation: true,
+  VolumeAttributesClass: true,
+};
+
 const onSince135 = [
   "ClearingNominatedNodeNameAfterBinding",
   "EnvFiles",
@@ -58,6 +65,8 @@ interface ServersOptions {
   hasWatchCache?: boolean;
   /** Turns on admission policies, the mutating ones too. */
   hasPolicies?: boolean;
+  /** Serves every beta version. */
+  hasBetas?: boolean;
   /** Turns on admission webhooks, and makes this the authentication and authorization webhook. */
   webhook?: WebhookServer | undefined;
 }
@@ -98,6 +107,7 @@ function webhookFlags({ url, ca }: WebhookServer, kubeconfig: string): Record<st
 export async function startServers({
   hasWatchCache = false,
   hasPolicies = false,
+  hasBetas = false,
   webhook,
 }: ServersOptions = {}): Promise<Servers> {
   await using resources = new AsyncDisposableStack();
@@ -105,17 +115,19 @@ export async function startServers({
   const disabledAdmission = racingAdmission.filter(
     (name) => !(hasPolicies && name.endsWith("Policy")) && !(webhook && name.endsWith("Webhook")),
   );
-  const needsBeta = hasPolicies && ["1.34", "1.35"].includes(versions.kubun);
+  const needsBeta = (hasPolicies || hasBetas) && ["1.34", "1.35"].includes(versions.kubun);
   const etcd = resources.use(await startEtcd());
   const featureGates = {
     ...gatesBeside(versions, onSince135),
     ...(needsBeta && { MutatingAdmissionPolicy: true }),
+    ...(hasBetas && gatesOfBetaKinds),
   };
   const options = {
     disabledAdmission,
     fairness: false,
     kubernetesVersion: parseKubernetesVersion(versions.kubun),
     featureGates,
+    ...(hasBetas && { runtimeConfig: { "api/beta": true } }),
   };
   const ours = resources.use(
     await startApiServer({ ...options, ...(webhook && (await webhookOptions(webhook))) }),
@@ -146,6 +158,7 @@ export async function startServers({
     "watch-cache": hasWatchCache,
     "etcd-count-metric-poll-period": "0",
     ...(needsBeta && { "runtime-config": BETA_POLICIES }),
+    ...(hasBetas && { "runtime-config": "api/beta=true" }),
     ...(webhook && webhookFlags(webhook, pki("webhook.kubeconfig"))),
   };
   const command = [

@@ -5,7 +5,7 @@ import type { MessageSchema } from "../../../src/api/schema.ts";
 import { DEFAULT_VERSION } from "../../../src/api/version.ts";
 import { widgetSchema } from "./custom-resource.ts";
 import type { JsonObject } from "./edits.ts";
-import { samples } from "./samples.ts";
+import { betaSamples, samples } from "./samples.ts";
 
 export interface Target {
   apiVersion: string;
@@ -54,7 +54,9 @@ export function targetOf(name: string): Target {
     path: `/${apiVersion === "v1" ? "api" : "apis"}/${apiVersion}${namespaced ? "/namespaces/default" : ""}/${plural}`,
     schema,
     subresources,
-    samples: [samples[name]].flat() as JsonObject[],
+    samples: [
+      samples[name] ?? betaSamples[name] ?? samples[name.replace(/v1beta\d/, "v1")],
+    ].flat() as JsonObject[],
     isCreateOnly: virtual || createOnly.includes(kind),
     hasStatusController: kind === "ValidatingAdmissionPolicy",
   };

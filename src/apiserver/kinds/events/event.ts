@@ -36,12 +36,18 @@ const conversion: Conversion<events.Event, core.Event> = {
     const stored = renamed(e, "v1", names) as core.Event;
     stored.reportingComponent ??= "";
     stored.reportingInstance ??= "";
+    if (stored.series?.count === 0) {
+      const { count: _, ...series } = stored.series;
+      stored.series = series;
+    }
     return stored;
   },
   fromStored(e) {
     const served = renamed(e, "events.k8s.io/v1", inverse) as events.Event;
     if (served.reportingController === "") delete served.reportingController;
     if (served.reportingInstance === "") delete served.reportingInstance;
+    // The core group leaves out a count of zero, and this one requires it.
+    if (served.series) served.series = { ...served.series, count: served.series.count ?? 0 };
     return served;
   },
 };
