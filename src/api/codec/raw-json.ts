@@ -197,7 +197,13 @@ export const isInterned = (value: unknown): boolean => textsOf(value) !== undefi
 
 /** Returns the interned value with the same content. */
 export function internFieldSet<T extends object>(value: T): T {
-  if (isInterned(value)) return value;
-  const text = fieldsJson(value);
+  return isInterned(value) ? value : internByText(value, fieldsJson(value));
+}
+
+/** Like `internFieldSet`, and faster for a value that was just parsed, and so has no cached part. */
+export const internParsedFieldSet = <T extends object>(value: T): T =>
+  internByText(value, stringifyJson(value));
+
+function internByText<T extends object>(value: T, text: string): T {
   return (isFields(text) ? (internedByText.get(text) ?? intern(text, value)) : value) as T;
 }

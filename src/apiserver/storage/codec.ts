@@ -3,7 +3,7 @@
 // --storage-media-type.
 
 import { objectJson } from "../../api/codec/object-json.ts";
-import { internFieldSet } from "../../api/codec/raw-json.ts";
+import { internParsedFieldSet } from "../../api/codec/raw-json.ts";
 import { jsonSerializer } from "../../api/codec/serializer.ts";
 import { withTypedNumbers } from "../../api/codec/typed-numbers.ts";
 import { deepFreezeSharing, isObject } from "../../api/equal.ts";
@@ -124,7 +124,7 @@ export class Codec {
     const object = decoded.value as unknown as KubeObject;
     // Field sets take most of an object's memory, and are identical in many objects.
     for (const entry of object.metadata?.managedFields ?? [])
-      if (entry.fieldsV1) entry.fieldsV1 = internFieldSet(entry.fieldsV1);
+      if (entry.fieldsV1) entry.fieldsV1 = internParsedFieldSet(entry.fieldsV1);
     return object;
   }
 }

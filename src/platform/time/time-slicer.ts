@@ -1,7 +1,7 @@
 // Shares the thread. In-process calls and an in-memory store respond in microtasks, so a chain of
 // work would otherwise keep timers and sockets waiting until it ends.
 import type { Clock } from "./clock.ts";
-import { nextTurn } from "./timers.ts";
+import { onNextTurn } from "./timers.ts";
 
 /** Milliseconds of work in one turn of the event loop. */
 const TIME_SLICE = 5;
@@ -63,7 +63,7 @@ export class TimeSlicer {
   /** A task resumes one step, so that the next task sees the time that its microtasks took. */
   #scheduleTask(): void {
     const turn = this.#turn;
-    void nextTurn().then(() => {
+    onNextTurn(() => {
       const isFirst = turn === this.#turn;
       if (isFirst) {
         this.#turn++;
