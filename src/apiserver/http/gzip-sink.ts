@@ -17,19 +17,19 @@ const deflate = promisify(deflateRaw);
 export const gzipBody = (body: Uint8Array): Promise<Buffer> =>
   promisify(gzip)(body, { level: constants.Z_BEST_SPEED });
 
-/** A DEFLATE block without compression (RFC 1951, 3.2.4). */
-function storedBlock(bytes: Uint8Array, isLast = false): Buffer {
+/** The head of a DEFLATE block without compression (RFC 1951, 3.2.4). */
+function storedHead(length: number, isLast = false): Buffer {
   const head = Buffer.alloc(5, isLast ? 1 : 0);
-  head.writeUInt16LE(bytes.length, 1);
-  head.writeUInt16LE(~bytes.length & 0xffff, 3);
-  return Buffer.concat([head, bytes]);
+  head.writeUInt16LE(length, 1);
+  head.writeUInt16LE(~length & 0xffff, 3);
+  return head;
 }
 
 /**
  * The empty block that Z_SYNC_FLUSH writes. Go's gzip reader buffers decoded data until it reads
  * such a block.
  */
-const flushMarker = storedBlock(new Uint8Array(0));
+const flushMarker = storedHead(0);
 
 /**
  * Runs a writer whose output is sent as one gzip member. Each chunk is compressed by itself and can
@@ -44,21 +44,18 @@ export async function writeGzipped(
   await sink.write(header);
   await write({
     ...sink,
-    connection: undefined,
-    async write(chunk) {
+    write(chunk) {
       const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
       crc = crc32(bytes, crc);
       size += bytes.length;
+      if (bytes.length < MIN_COMPRESS_BYTES)
+        return sink.write(Buffer.concat([storedHead(bytes.length), bytes, flushMarker]));
       const options = { level: constants.Z_BEST_SPEED, finishFlush: constants.Z_SYNC_FLUSH };
-      await sink.write(
-        bytes.length < MIN_COMPRESS_BYTES
-          ? Buffer.concat([storedBlock(bytes), flushMarker])
-          : await deflate(bytes, options),
-      );
+      return deflate(bytes, options).then((compressed) => sink.write(compressed));
     },
   });
   const trailer = Buffer.alloc(8);
   trailer.writeUInt32LE(crc, 0);
   trailer.writeUInt32LE(size % 2 ** 32, 4);
-  await sink.write(Buffer.concat([storedBlock(new Uint8Array(0), true), trailer]));
+  await sink.write(Buffer.concat([storedHead(0, true), trailer]));
 }

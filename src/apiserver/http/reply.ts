@@ -11,7 +11,7 @@ export interface Sink {
   write(chunk: Uint8Array | string): Promise<void> | void;
   /** Whether the reader cannot tell where chunks end, so that a watch event may span several. */
   readonly isByteStream?: boolean;
-  /** Identifies the connection, if `write` copies straight to its send buffer. */
+  /** Identifies the connection, if the chunks go to a socket. */
   readonly connection?: object | undefined;
   /** Sends the headers now, before there is anything to write. */
   flush(): void;

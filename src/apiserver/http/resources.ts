@@ -380,7 +380,7 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
   const events = new EventEncoder(info, form);
   const seconds =
     options.timeoutSeconds || api.registry.dependencies.minWatchSeconds * (1 + Math.random());
-  const reply = new Reply(
+  const reply: Reply = new Reply(
     200,
     {
       "content-type": streamTypes[form.negotiated.format],
@@ -399,7 +399,9 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
       const undo = sink.onShutdown(stop);
       try {
         if (sink.signal.aborted) return;
-        if (sink.connection && source === watcher) return await fanOut.send(watcher, events, sink);
+        const usesFanOut = sink.connection !== undefined && source === watcher;
+        // Initial events are compressed in large chunks.
+        if (usesFanOut && !reply.isCompressible) return await fanOut.send(watcher, events, sink);
         for (let batch = await source.next(); batch; batch = await source.next()) {
           let bytesInTurn = 0;
           for (const chunk of events.chunks(batch, sink.isByteStream)) {
@@ -411,6 +413,7 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
             await nextTurn();
             bytesInTurn = 0;
           }
+          if (usesFanOut) return await fanOut.send(watcher, events, sink);
         }
       } finally {
         clearTimeout(timer);

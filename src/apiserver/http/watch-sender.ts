@@ -102,7 +102,7 @@ class WatchSender {
         sent += chunk.length;
         const drained = this.#sink.write(chunk);
         if (!drained) continue;
-        void drained.then(this.#schedule);
+        void drained.then(this.#schedule, this.done.reject);
         return sent;
       }
       this.#schedule();
