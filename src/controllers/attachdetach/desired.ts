@@ -66,7 +66,9 @@ export class DesiredVolumes {
     };
     this.#volumes.on({ add: onVolume, update: (_, volume) => onVolume(volume) });
     // A CSIDriver decides whether its volumes need attachments.
-    const onDriver = (): void => this.#pods.lister.list().forEach(onPod);
+    const onDriver = (): void => {
+      for (const claim of this.#pods.indexValues(BY_CLAIM)) onClaim(claim);
+    };
     this.#drivers.on({ add: onDriver, delete: onDriver });
   }
 

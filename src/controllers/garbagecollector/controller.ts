@@ -4,7 +4,6 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
-import type { Informer } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
@@ -47,7 +46,9 @@ class UnknownNamespace extends Error {
 
 interface Monitor {
   collection: Collection;
-  informer: Informer<KubeObject>;
+  /** Resolves when the graph has all objects of the first list. */
+  synced: Promise<unknown>;
+  hasSynced: () => boolean;
   /** No other controller uses the informer, so it can be stopped. */
   ownsInformer: boolean;
   unsubscribe: () => void;
@@ -102,7 +103,7 @@ class GarbageCollector implements Controller {
     if (!(await this.#discover())) return;
     // One resource that cannot be listed must not block collection for all others.
     await Promise.race([
-      Promise.all(this.#monitors.values().map(({ informer }) => informer.synced)),
+      Promise.all(this.#monitors.values().map(({ synced }) => synced)),
       new Promise<void>((resolve) => {
         this.#syncTimer = this.#ctx.clock.after(SYNC_TIMEOUT, resolve);
       }),
@@ -192,13 +193,16 @@ class GarbageCollector implements Controller {
       this.#crdsChanged = true;
       if (this.#isIdle) this.#scheduleDiscovery();
     };
-    const unsubscribe = informer.on({
+    const { remove: unsubscribe, visited } = informer.onInSlices({
       add: upsert,
       update: (_, o) => upsert(o),
       delete: (o) =>
         this.#processGraphChange((effects) => this.#graph.remove(collection, o, effects)),
     });
-    this.#monitors.set(key, { collection, informer, ownsInformer, unsubscribe });
+    let isVisited = visited === undefined;
+    const synced = Promise.all([informer.synced, visited?.then(() => (isVisited = true))]);
+    const hasSynced = (): boolean => isVisited && informer.hasSynced;
+    this.#monitors.set(key, { collection, synced, hasSynced, ownsInformer, unsubscribe });
   }
 
   #processGraphChange(apply: (effects: Effects) => void): void {
@@ -331,7 +335,7 @@ class GarbageCollector implements Controller {
   }
 
   get #isSynced(): boolean {
-    return [...this.#monitors.values()].every((w) => w.informer.hasSynced);
+    return [...this.#monitors.values()].every((monitor) => monitor.hasSynced());
   }
 
   #removeOwnerReference(dependent: Identity, owner: string): Promise<void> {

@@ -1,33 +1,52 @@
-// The pod garbage collector: checks all pods every 20 seconds.
+// The pod garbage collector: every 20 seconds, checks the pods that may have to go.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { disruptionTarget, isTerminal } from "../../api/rules/pods.ts";
 import { isNotFound } from "../../api/status.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute } from "../framework/context.ts";
+import { podsByNode } from "../framework/pods-by-node.ts";
 import { patch, remove } from "../framework/write.ts";
 import { type PodToDelete, selectPodsToDelete } from "./core.ts";
 
 const GC_CHECK_PERIOD = 20_000;
 
+const BY_ENDING = "ending";
+
+function endingOf(pod: coreV1.Pod): readonly string[] {
+  if (pod.metadata.deletionTimestamp) return ["deleting"];
+  return isTerminal(pod) ? ["terminated"] : [];
+}
+
 export function podGcController(ctx: ControllerContext, threshold: number): Controller {
   const sink = ctx.events("pod-garbage-collector");
-  const allPods = ctx.informers.for(pods);
+  const allPods = ctx.informers
+    .for(pods)
+    .addIndex(podsByNode.name, podsByNode.values)
+    .addIndex(BY_ENDING, endingOf);
   const allNodes = ctx.informers.for(nodes);
   const nodeMissingSince = new Map<string, number>();
 
-  /** Only pods that are scheduled, finished or deleted are collected. */
-  const isIdle = (): boolean =>
-    allNodes.lister.size === 0 &&
-    !allPods.lister
-      .list()
-      .some((pod) => pod.spec.nodeName || pod.metadata.deletionTimestamp || isTerminal(pod));
+  function candidates(): coreV1.Pod[] {
+    const { lister } = allPods;
+    const missingNodes = [...allPods.indexValues(podsByNode.name)].filter(
+      (name) => !allNodes.lister.get(name),
+    );
+    const found = new Set([
+      ...lister.byIndex(BY_ENDING, "deleting"),
+      ...(threshold > 0 ? lister.byIndex(BY_ENDING, "terminated") : []),
+      ...missingNodes.flatMap((name) => lister.byIndex(podsByNode.name, name)),
+    ]);
+    return [...found];
+  }
+
+  const isIdle = (): boolean => allNodes.lister.size === 0 && candidates().length === 0;
 
   const queue = new WorkQueue(
     "podgc",
     async () => {
       const { toDelete, nodesToVerify } = selectPodsToDelete({
-        pods: allPods.lister.list(),
+        pods: candidates(),
         nodes: allNodes.lister.list(),
         threshold,
         nodeMissingSince,

@@ -4,6 +4,7 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 
 export interface PodGcInput {
+  /** At least those that are terminated, being deleted, or on a missing node. */
   pods: readonly coreV1.Pod[];
   nodes: readonly coreV1.Node[];
   /** Finished pods to keep; 0 keeps all. */
