@@ -1,11 +1,12 @@
 // Writes responses, with gzip for large ones and backpressure for streams.
 
 import { Buffer } from "../../platform/buffer.ts";
-import { nextTurn } from "../../platform/time/timers.ts";
+import { nextTurn, sleep } from "../../platform/time/timers.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
 import { gzipBody, writeGzipped } from "./gzip-sink.ts";
 import type { Incoming } from "./incoming.ts";
+import { ListPacer } from "./list-pacer.ts";
 import { lengthOf, type Payload, pipeBody, Reply, type Sink } from "./reply.ts";
 
 /** Upstream's minimum size for compression. */
@@ -20,6 +21,10 @@ const GZIP_CHUNK_BYTES = 512 * 1024;
 const MAX_GZIP_CHUNKS = 64;
 /** The server counts as busy if an event loop turn takes this many milliseconds. */
 const BUSY_TURN = 1;
+/** A list that gives way to short requests sends this many bytes between two rests. */
+const PACED_BYTES = 256 * 1024;
+
+const pacer = new ListPacer();
 
 /** Registers a shutdown callback. Returns a function that unregisters it. */
 export type OnShutdown = Sink["onShutdown"];
@@ -96,8 +101,10 @@ function finish(
   exchange.sendHeaders(head, empty);
   if (empty) return;
   request.bytesSent = body.length;
-  if (body.length <= CHUNK_BYTES) exchange.sendData(body, true);
-  else if (exchange.sendData(body)) exchange.end();
+  if (body.length <= CHUNK_BYTES) {
+    pacer.recordShortResponse();
+    exchange.sendData(body, true);
+  } else if (exchange.sendData(body)) exchange.end();
   else return request.bodyReader.drained().then(() => exchange.end());
 }
 
@@ -119,6 +126,7 @@ function sendPair(
   exchange.sendHeaders(head, isHead);
   if (isHead) return;
   request.bytesSent = length;
+  pacer.recordShortResponse();
   exchange.sendData(first);
   exchange.sendData(last, true);
 }
@@ -137,14 +145,21 @@ async function sendChunked(
   if (request.method === "HEAD") return;
   request.bytesSent = length;
   let isBusy = false;
+  let sinceRest = 0;
   for (const chunk of chunksOf(parts, CHUNK_BYTES)) {
     const hasRoom = exchange.sendData(chunk);
+    sinceRest += chunk.length;
     // One chunk per event loop turn keeps small requests fast. On a busy server that would starve
     // the list, so fill the buffer.
     if (hasRoom && isBusy && !request.bodyReader.disconnected) continue;
     const paused = performance.now();
     await (hasRoom ? nextTurn() : request.bodyReader.drained());
     isBusy = performance.now() - paused >= BUSY_TURN;
+    if (sinceRest >= PACED_BYTES) {
+      sinceRest = 0;
+      const rest = pacer.restAfter(0);
+      if (rest > 0) await sleep(rest);
+    }
     if (request.bodyReader.disconnected) return;
   }
   exchange.end();
@@ -161,7 +176,10 @@ async function writeChunks(
     Math.max(GZIP_CHUNK_BYTES, Math.ceil(length / MAX_GZIP_CHUNKS)),
   )) {
     if (sink.signal.aborted) return;
+    const started = performance.now();
     await sink.write(chunk);
+    const rest = pacer.restAfter(performance.now() - started);
+    if (rest > 0) await sleep(rest);
   }
 }
 
