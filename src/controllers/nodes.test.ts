@@ -1,8 +1,9 @@
 // Node lifecycle and pod garbage collection.
-import { afterEach, describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
-import { nodes, resource } from "../client/resources.ts";
+import { nodes, pods, resource } from "../client/resources.ts";
+import { Store } from "../client/store.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
@@ -230,4 +231,29 @@ test("PodGC deletes orphaned pods, terminated pods over the threshold and unsche
     [...finished, "orphan-1 orphaned", "unscheduled-3 unscheduled"],
     ["gone"],
   ]);
+});
+
+test("PodGC finds orphaned pods without listing all pods", async () => {
+  const clock = new SimulatedClock(now);
+  const api = new MemoryApi(clock);
+  await resource(api, nodes).create(node("True"));
+  const all = resource(api, pods, "default");
+  for (const [name, nodeName] of Object.entries({ kept: "n", orphan: "gone" }))
+    await all.create({ metadata: { name }, spec: { containers: [], nodeName } });
+  const manager = new CheckedManager({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: api,
+    controllers: ["pod-garbage-collector-controller"],
+    clock,
+  });
+  await using _ = { [Symbol.asyncDispose]: () => manager.stop() };
+  await manager.start();
+  using list = spyOn(Store.prototype, "list");
+  for (let round = 0; round < 5; round++) {
+    clock.advance(20_000);
+    await api.idle();
+  }
+  const listed = list.mock.results.flatMap(({ value }) => value as coreV1.Pod[]);
+  expect(listed.map(({ metadata }) => metadata.name)).not.toContain("kept");
+  expect((await all.list()).items.map(({ metadata }) => metadata.name)).toEqual(["kept"]);
 });
