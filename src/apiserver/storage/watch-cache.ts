@@ -330,9 +330,7 @@ export class WatchCache {
    * have to relist.
    */
   dropHistory(revision: number): void {
-    for (const change of this.#ring.slice(this.#head)) this.#evictChange(change);
-    this.#ring = [];
-    this.#head = 0;
+    while (this.#head < this.#ring.length) this.evictOldestChange();
     this.#oldestRevision = Math.max(this.#oldestRevision, revision);
   }
 
