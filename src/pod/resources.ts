@@ -6,6 +6,7 @@ import { toBytes, toMilli } from "../api/quantity.ts";
 import { initAndRegularContainers, isSidecar } from "../api/rules/pods.ts";
 import { podQos, qosClass } from "../api/rules/qos.ts";
 import { type Amounts, podLimits, podRequests, resourceAmount } from "../api/rules/resources.ts";
+import { cachedByResources } from "../api/rules/resources-cache.ts";
 import { SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
 
 /** Parses a CPU quantity into millicores. An unset quantity is 0. */
@@ -123,14 +124,16 @@ export const reportedLimits = (spec: coreV1.PodSpec, gates: FeatureGates): Amoun
   gates.has("CompletePodLimits") ? completeLimits(spec) : podLimits(spec);
 
 /** Returns a pod's total requests and limits. */
-export function podTotals(spec: coreV1.PodSpec): PodTotals {
-  const requests = podRequests(spec);
-  const limits = completeLimits(spec);
-  return {
-    // A BestEffort pod has the least weight, whatever its overhead is.
-    cpuRequest: qosClass(spec) === "BestEffort" ? 0 : (requests.get("cpu") ?? 0),
-    cpuLimit: limits.get("cpu"),
-    memoryRequest: requests.get("memory") ?? 0,
-    memoryLimit: limits.get("memory"),
-  };
-}
+export const podTotals: (spec: coreV1.PodSpec) => Readonly<PodTotals> = cachedByResources(
+  (spec) => {
+    const requests = podRequests(spec);
+    const limits = completeLimits(spec);
+    return {
+      // A BestEffort pod has the least weight, whatever its overhead is.
+      cpuRequest: qosClass(spec) === "BestEffort" ? 0 : (requests.get("cpu") ?? 0),
+      cpuLimit: limits.get("cpu"),
+      memoryRequest: requests.get("memory") ?? 0,
+      memoryLimit: limits.get("memory"),
+    };
+  },
+);

@@ -12,6 +12,7 @@ import {
   valueOfQuantity,
 } from "../quantity.ts";
 import { isSidecar } from "./pods.ts";
+import { cachedByResources } from "./resources-cache.ts";
 
 type ResourceList = Readonly<Record<string, string>> | undefined;
 
@@ -125,11 +126,22 @@ function limitsOfPod(total: Quantities, spec: coreV1.PodSpec): Quantities {
   return total;
 }
 
+/** A pod's total requests, by the defaults that were assumed. Those are module constants. */
+const knownRequests = cachedByResources(() => new Map<object | undefined, Amounts>());
+
 /** A defaulted pod's total requests, including overhead. */
-export const podRequests = (
+export function podRequests(
   spec: coreV1.PodSpec,
   defaultRequests?: Readonly<Record<string, string>>,
-): Amounts => amounts(requestsOfPod(containerRequests(spec, defaultRequests), spec));
+): Amounts {
+  const known = knownRequests(spec);
+  let requests = known.get(defaultRequests);
+  if (!requests) {
+    requests = amounts(requestsOfPod(containerRequests(spec, defaultRequests), spec));
+    known.set(defaultRequests, requests);
+  }
+  return new Map(requests);
+}
 
 /** The sum of the limits that are set, even if some containers have none. */
 export const podLimits = (spec: coreV1.PodSpec): Amounts =>
