@@ -152,14 +152,21 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await read(path)).spec.replicas).toBe(4);
   });
 
-  test("an edit is applied although the status changes, and the cursor stays on its line", async () => {
+  test("the cursor stays on its line through a live update", async () => {
+    const path = await openDeployment("moving", "yaml");
+    await page.locator(".cm-line", { hasText: "replicas: 1" }).click();
+    await patch(`${path}/status`, { status: { replicas: 7 } });
+    await shows("replicas: 7");
+    await user.press("0");
+    await shows("replicas: 10\n");
+    await user.click("Discard");
+  });
+
+  test("an edit is applied although the status changes", async () => {
     const path = await openDeployment("busy", "yaml");
     let replicas = 0;
     const flap = () => patch(`${path}/status`, { status: { replicas: ++replicas } });
-    await page.locator(".cm-line", { hasText: "replicas: 1" }).click();
-    await flap();
-    await shows(`resourceVersion: "${(await read(path)).metadata.resourceVersion}"`);
-    await user.press("Backspace", "2");
+    await setValue("replicas", "2");
     await flap();
     await review();
     await flap();
