@@ -56,9 +56,7 @@ export function openPage(url: string, options: PageOptions = {}): Promise<Browse
 
 /** Opens a URL in a new Firefox, which exits when the page is disposed. */
 export function openFirefox(url: string): Promise<BrowserPage> {
-  // An unmodified Firefox cannot emulate media features.
-  const media = { colorScheme: null, reducedMotion: null, forcedColors: null, contrast: null };
-  return launch(firefox, url, media, () => ({
+  return launch(firefox, url, {}, () => ({
     channel: "moz-firefox",
     executablePath: Bun.which(FIREFOX)!,
     // Its own connections, such as update checks, go to a closed port. Loopback is never proxied.
