@@ -77,6 +77,25 @@ test("each change has its time, objects and user, also a delete by impersonation
   expect((await bob.history.listChanges(of("ConfigMap", "m"))).changes).toEqual(changes);
 });
 
+test("a deletion that waited for a finalizer names who asked for it, and who completed it", async () => {
+  const config = await loadKubeconfig(s.kubeconfig);
+  for (const user of ["alice", "bob"]) {
+    await s.call("POST", MAPS, { metadata: { name: "held", finalizers: ["example.com/hold"] } });
+    using asker = servicesOf({ ...config, impersonate: { user, groups: ["system:masters"] } });
+    await asker.objects.delete({ apiVersion: "v1", kind: "ConfigMap", namespace: "default", name: "held" });
+    await s.call("PATCH", `${MAPS}/held`, { data: { a: "1" } }, MERGE);
+    await s.call("PATCH", `${MAPS}/held`, { metadata: { finalizers: null } }, MERGE);
+  }
+  const { changes } = await admin.history.listChanges(of("cm", "held"));
+  const deletions = changes.filter(({ type }) => type === Change_Type.DELETED);
+  expect(deletions).toMatchObject([
+    { user: "bob", impersonator: "kubernetes-admin", completedBy: "kubernetes-admin" },
+    { user: "alice", completedBy: "kubernetes-admin" },
+  ]);
+  const { changes: page } = await admin.history.listChanges({ ...of("cm", "held"), limit: 1 });
+  expect(page).toEqual([deletions[0]!]);
+});
+
 test("pages add up to the whole list, and since leaves out what is earlier", async () => {
   for (let i = 0; i < 5; i++) await s.call("POST", MAPS, { metadata: { name: `page-${i}` } });
   const { changes: whole } = await admin.history.listChanges({});

@@ -59,6 +59,8 @@ export interface FoundChange extends Omit<ChangeMetadata, "path"> {
   before?: string | undefined;
   after?: string | undefined;
   problem?: string;
+  /** Who completed a deletion that `user` had asked for. */
+  completedBy?: string;
 }
 
 export interface Page {
@@ -121,15 +123,75 @@ function decoderOf(source: HistorySource): HistorySource["decode"] {
   };
 }
 
-export async function findChanges(
+/** Returns a function that yields to the event loop once a time slice is used up. */
+function timeSlicer(): () => Promise<void> | undefined {
+  let sliceEnd = performance.now() + TIME_SLICE;
+  const pause = async (): Promise<void> => {
+    await nextTurn();
+    sliceEnd = performance.now() + TIME_SLICE;
+  };
+  return () => (performance.now() > sliceEnd ? pause() : undefined);
+}
+
+/** Undefined if the value is empty, erased or unreadable. */
+async function metadataOf(
+  source: HistorySource,
+  path: string,
+  value: Uint8Array,
+): Promise<KubeObject["metadata"] | undefined> {
+  if (value.length === 0 || isErased(value)) return undefined;
+  return (await source.decode(path, value).catch(() => undefined))?.metadata;
+}
+
+/** The deletions of objects that were terminating, by UID, and the storage paths of those. */
+interface SlowDeletions {
+  byUid: Map<string | undefined, FoundChange>;
+  paths: Set<string>;
+}
+
+/**
+ * Finalizers and grace periods leave the last write to a controller or a kubelet. This credits such
+ * a deletion to the author of the earlier change that set `deletionTimestamp`.
+ */
+async function creditRequesters(
+  source: HistorySource,
+  { byUid, paths }: SlowDeletions,
+  signal?: AbortSignal,
+): Promise<void> {
+  if (byUid.size === 0) return;
+  const pause = timeSlicer();
+  for await (const block of source.blocks()) {
+    signal?.throwIfAborted();
+    for (const [i, { path, user, impersonator, manager }] of block.changes.entries()) {
+      if (!paths.has(path)) continue;
+      await pause();
+      const { before, after } = block.values(i);
+      const newer = await metadataOf(source, path, after);
+      const deletion = newer?.deletionTimestamp && byUid.get(newer.uid);
+      const older = deletion ? await metadataOf(source, path, before) : undefined;
+      if (!deletion || !older || older.deletionTimestamp) continue;
+      byUid.delete(older.uid);
+      if (deletion.user === user && deletion.impersonator === impersonator) continue;
+      const completedBy = deletion.impersonator
+        ? `${deletion.impersonator} as ${deletion.user}`
+        : deletion.user;
+      Object.assign(deletion, { user, impersonator, manager, completedBy });
+    }
+    if (byUid.size === 0) return;
+  }
+}
+
+async function findPage(
   source: HistorySource,
   query: Query,
+  deletions: SlowDeletions,
   signal?: AbortSignal,
 ): Promise<Page> {
   const page: Page = { changes: [], gaps: [] };
   const decode = decoderOf(source);
   const limit = Math.min(query.limit || MAX_CHANGES, MAX_CHANGES);
-  let [bytes, sliceEnd] = [0, performance.now() + TIME_SLICE];
+  const pause = timeSlicer();
+  let bytes = 0;
   let newer: Pick<Block, "after" | "since"> | undefined;
   for await (const block of source.blocks()) {
     signal?.throwIfAborted();
@@ -143,20 +205,37 @@ export async function findChanges(
         head.revision < query.beforeRevision && head.time >= query.since
           ? parseStoragePath(head.path)
           : undefined;
-      if (performance.now() > sliceEnd)
-        sliceEnd = await nextTurn().then(() => performance.now() + TIME_SLICE);
+      const paused = pause();
+      if (paused) await paused;
       if (!object || !(await query.filter(object, head))) continue;
       const last = page.changes.at(-1)?.revision;
       if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision)
         return { ...page, next: head.revision + 1 };
-      const change = await describe(decode, head, object, block.values(i), query);
+      const values = block.values(i);
+      const change = await describe(decode, head, object, values, query);
       if (!change) continue;
       page.changes.push(change);
+      const deleted = change.type === "deleted" ? await metadataOf(source, head.path, values.before) : undefined;
+      if (deleted?.deletionTimestamp) {
+        deletions.byUid.set(deleted.uid, change);
+        deletions.paths.add(head.path);
+      }
       bytes +=
         (change.before?.length ?? 0) + (change.after?.length ?? 0) + change.fields.join().length;
     }
     if (block.since < query.since) return page;
   }
   page.gaps.push({ from: 0, to: newer?.since ?? Date.now() });
+  return page;
+}
+
+export async function findChanges(
+  source: HistorySource,
+  query: Query,
+  signal?: AbortSignal,
+): Promise<Page> {
+  const deletions: SlowDeletions = { byUid: new Map(), paths: new Set() };
+  const page = await findPage(source, query, deletions, signal);
+  await creditRequesters(source, deletions, signal);
   return page;
 }

@@ -57,7 +57,8 @@ export async function* changesAsDiffs(
   for await (const change of changes) {
     const { time, namespace, resource, name, manager, revision, before, after, problem } = change;
     const what = `${resource}/${name}${namespace && ` in ${namespace}`} ${typeOf(change)}`;
-    const heading = `${localTime(Number(time))}  ${what} by ${userOf(change)} (${manager && `${manager}, `}revision ${revision})`;
+    const who = userOf(change) + (change.completedBy && `, completed by ${change.completedBy}`);
+    const heading = `${localTime(Number(time))}  ${what} by ${who} (${manager && `${manager}, `}revision ${revision})`;
     const [old, next] = excerpts(parse(before), parse(after));
     const lines = hunks(diffLines(yaml(old), yaml(next)));
     const body = problem

@@ -28,12 +28,19 @@ export interface Changes {
 const SEARCH_FACTOR = 40;
 const SEARCH_PAGE = 500;
 
+/** The field managers of the tools that people use. */
+const TOOL = /^(kubectl|kubun-console|helm|k9s|Mozilla)/i;
+
 /**
- * Whether a human user made the change. The usernames of controllers, kubelets and service accounts
- * start with "system:".
+ * Whether a person may have made the change. People also sign in with the tokens of ServiceAccounts,
+ * so only those that act like a controller are left out.
  */
-export const isByPerson = ({ user, impersonator }: ChangeJson): boolean =>
-  !(impersonator ?? user ?? "system:").startsWith("system:");
+export function isByPerson({ user, impersonator, manager = "", fields }: ChangeJson): boolean {
+  const name = impersonator ?? user ?? "system:";
+  if (!name.startsWith("system:") || TOOL.test(manager)) return true;
+  const onlyStatus = fields?.every((field) => field.startsWith("status"));
+  return /^system:(admin|serviceaccount:(?!kube-system:))/.test(name) && !onlyStatus;
+}
 
 /** Returns up to `limit` changes, or a few more if one revision has several. */
 export async function listChanges(

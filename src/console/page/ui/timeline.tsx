@@ -68,6 +68,7 @@ function Entry({
     name,
     user = "an unknown user",
     impersonator,
+    completedBy,
     manager,
     fields = [],
   } = change;
@@ -87,6 +88,7 @@ function Entry({
         )}
         <span>by {impersonator ? `${impersonator} as ${user}` : user}</span>
         <span class="aside">
+          {completedBy && `completed by ${completedBy} · `}
           {manager && `${manager} · `}
           {timeAgo(time.toISOString())}
         </span>

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kubun/cluster/v1/history.proto.
  */
 export const file_kubun_cluster_v1_history: GenFile = /*@__PURE__*/
-  fileDesc("Ch5rdWJ1bi9jbHVzdGVyL3YxL2hpc3RvcnkucHJvdG8SEGt1YnVuLmNsdXN0ZXIudjEiQgoNRm9yZ2V0UmVxdWVzdBIQCghyZXNvdXJjZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDAoEbmFtZRgDIAEoCSIhCg5Gb3JnZXRSZXNwb25zZRIPCgdjaGFuZ2VzGAEgASgFIqMBChJMaXN0Q2hhbmdlc1JlcXVlc3QSEAoIcmVzb3VyY2UYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEgwKBG5hbWUYAyABKAkSDQoFc2luY2UYBCABKAMSFAoMd2l0aF9vYmplY3RzGAUgASgIEhQKDHNob3dfc2VjcmV0cxgGIAEoCBINCgVsaW1pdBgHIAEoBRIQCghjb250aW51ZRgIIAEoCSJ3ChNMaXN0Q2hhbmdlc1Jlc3BvbnNlEikKB2NoYW5nZXMYASADKAsyGC5rdWJ1bi5jbHVzdGVyLnYxLkNoYW5nZRIQCghjb250aW51ZRgCIAEoCRIjCgRnYXBzGAMgAygLMhUua3VidW4uY2x1c3Rlci52MS5HYXAiHwoDR2FwEgwKBGZyb20YASABKAMSCgoCdG8YAiABKAMiwgIKBkNoYW5nZRIrCgR0eXBlGAEgASgOMh0ua3VidW4uY2x1c3Rlci52MS5DaGFuZ2UuVHlwZRIMCgR0aW1lGAIgASgDEhAKCHJldmlzaW9uGAMgASgDEhAKCHJlc291cmNlGAQgASgJEhEKCW5hbWVzcGFjZRgFIAEoCRIMCgRuYW1lGAYgASgJEgwKBHVzZXIYByABKAkSFAoMaW1wZXJzb25hdG9yGAggASgJEg8KB21hbmFnZXIYCSABKAkSDgoGZmllbGRzGAogAygJEg4KBmJlZm9yZRgLIAEoCRINCgVhZnRlchgMIAEoCRIPCgdwcm9ibGVtGA0gASgJIkMKBFR5cGUSFAoQVFlQRV9VTlNQRUNJRklFRBAAEgsKB0NSRUFURUQQARILCgdVUERBVEVEEAISCwoHREVMRVRFRBADMr0BCg1PYmplY3RIaXN0b3J5El8KC0xpc3RDaGFuZ2VzEiQua3VidW4uY2x1c3Rlci52MS5MaXN0Q2hhbmdlc1JlcXVlc3QaJS5rdWJ1bi5jbHVzdGVyLnYxLkxpc3RDaGFuZ2VzUmVzcG9uc2UiA5ACARJLCgZGb3JnZXQSHy5rdWJ1bi5jbHVzdGVyLnYxLkZvcmdldFJlcXVlc3QaIC5rdWJ1bi5jbHVzdGVyLnYxLkZvcmdldFJlc3BvbnNlYgZwcm90bzM");
+  fileDesc("Ch5rdWJ1bi9jbHVzdGVyL3YxL2hpc3RvcnkucHJvdG8SEGt1YnVuLmNsdXN0ZXIudjEiQgoNRm9yZ2V0UmVxdWVzdBIQCghyZXNvdXJjZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDAoEbmFtZRgDIAEoCSIhCg5Gb3JnZXRSZXNwb25zZRIPCgdjaGFuZ2VzGAEgASgFIqMBChJMaXN0Q2hhbmdlc1JlcXVlc3QSEAoIcmVzb3VyY2UYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEgwKBG5hbWUYAyABKAkSDQoFc2luY2UYBCABKAMSFAoMd2l0aF9vYmplY3RzGAUgASgIEhQKDHNob3dfc2VjcmV0cxgGIAEoCBINCgVsaW1pdBgHIAEoBRIQCghjb250aW51ZRgIIAEoCSJ3ChNMaXN0Q2hhbmdlc1Jlc3BvbnNlEikKB2NoYW5nZXMYASADKAsyGC5rdWJ1bi5jbHVzdGVyLnYxLkNoYW5nZRIQCghjb250aW51ZRgCIAEoCRIjCgRnYXBzGAMgAygLMhUua3VidW4uY2x1c3Rlci52MS5HYXAiHwoDR2FwEgwKBGZyb20YASABKAMSCgoCdG8YAiABKAMi2AIKBkNoYW5nZRIrCgR0eXBlGAEgASgOMh0ua3VidW4uY2x1c3Rlci52MS5DaGFuZ2UuVHlwZRIMCgR0aW1lGAIgASgDEhAKCHJldmlzaW9uGAMgASgDEhAKCHJlc291cmNlGAQgASgJEhEKCW5hbWVzcGFjZRgFIAEoCRIMCgRuYW1lGAYgASgJEgwKBHVzZXIYByABKAkSFAoMaW1wZXJzb25hdG9yGAggASgJEg8KB21hbmFnZXIYCSABKAkSDgoGZmllbGRzGAogAygJEg4KBmJlZm9yZRgLIAEoCRINCgVhZnRlchgMIAEoCRIPCgdwcm9ibGVtGA0gASgJEhQKDGNvbXBsZXRlZF9ieRgOIAEoCSJDCgRUeXBlEhQKEFRZUEVfVU5TUEVDSUZJRUQQABILCgdDUkVBVEVEEAESCwoHVVBEQVRFRBACEgsKB0RFTEVURUQQAzK9AQoNT2JqZWN0SGlzdG9yeRJfCgtMaXN0Q2hhbmdlcxIkLmt1YnVuLmNsdXN0ZXIudjEuTGlzdENoYW5nZXNSZXF1ZXN0GiUua3VidW4uY2x1c3Rlci52MS5MaXN0Q2hhbmdlc1Jlc3BvbnNlIgOQAgESSwoGRm9yZ2V0Eh8ua3VidW4uY2x1c3Rlci52MS5Gb3JnZXRSZXF1ZXN0GiAua3VidW4uY2x1c3Rlci52MS5Gb3JnZXRSZXNwb25zZWIGcHJvdG8z");
 
 /**
  * The fields are as in ListChangesRequest, but `resource` and `name` are required.
@@ -230,7 +230,8 @@ export type Change = Message<"kubun.cluster.v1.Change"> & {
   name: string;
 
   /**
-   * The user who made the change. It is empty if another program wrote directly to etcd.
+   * The user who made the change, or who asked for a deletion that took time. It is empty if another
+   * program wrote directly to etcd.
    *
    * @generated from field: string user = 7;
    */
@@ -276,6 +277,13 @@ export type Change = Message<"kubun.cluster.v1.Change"> & {
    * @generated from field: string problem = 13;
    */
   problem: string;
+
+  /**
+   * Who completed a deletion that `user` had asked for, such as by removing the last finalizer.
+   *
+   * @generated from field: string completed_by = 14;
+   */
+  completedBy: string;
 };
 
 /**
