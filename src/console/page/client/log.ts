@@ -57,17 +57,24 @@ export const TAIL_LINES = 1000;
 /** Milliseconds before a lost connection is opened again. */
 const RETRY_DELAY = 1000;
 
-/** Identifies one instance of a container. Each start or restart has a new log. */
-function instanceOf({ pod: { metadata, status = {} }, container, label }: LogSource): string {
-  const statuses = [
+/** Identifies the current or previous instance of a container. Each has a log of its own. */
+export function instanceOf({ pod, container, label }: LogSource, previous: boolean): string {
+  const { metadata, status = {} } = pod;
+  const found = [
     ...(status.containerStatuses ?? []),
     ...(status.initContainerStatuses ?? []),
     ...(status.ephemeralContainerStatuses ?? []),
-  ];
-  return [metadata.uid, label, statuses.find(({ name }) => name === container)?.containerID].join(
-    " ",
-  );
+  ].find(({ name }) => name === container);
+  const instance = previous ? found?.lastState?.terminated : found;
+  return [metadata.uid, label, instance?.containerID].join(" ");
 }
+
+/** Separates two instances. It has no text, so no filter matches it. */
+const restartBefore = (line: LogLine): LogLine => ({
+  ...line,
+  text: "",
+  spans: [{ text: "── The container was restarted ──", style: { fontWeight: "bold" } }],
+});
 
 export interface LogFollowerOptions {
   previous: boolean;
@@ -97,7 +104,9 @@ export class LogFollower {
 
   /** Sets the containers to follow. An empty list stops the follower. */
   follow(sources: readonly LogSource[]): void {
-    const desired = new Map(sources.map((source) => [instanceOf(source), source]));
+    const desired = new Map(
+      sources.map((source) => [instanceOf(source, this.#options.previous), source]),
+    );
     for (const [key, { end }] of this.#readers) {
       if (desired.has(key)) continue;
       end.abort();
@@ -121,6 +130,7 @@ export class LogFollower {
 
   async #read(source: LogSource, signal: AbortSignal): Promise<void> {
     const { previous, fromStart } = this.#options;
+    let isRestart = this.#lastLineTimes.has(source.label);
     while (!signal.aborted) {
       const after = this.#lastLineTimes.get(source.label);
       // After a lost connection or a restart, resume with sinceTime, because tailLines could skip
@@ -135,7 +145,8 @@ export class LogFollower {
           const newLines = after ? lines.filter(({ time }) => time > after) : lines;
           if (signal.aborted || newLines.length === 0) return;
           this.#lastLineTimes.set(source.label, newLines.at(-1)!.time);
-          this.#handlers.onLines(newLines);
+          this.#handlers.onLines(isRestart ? [restartBefore(newLines[0]!), ...newLines] : newLines);
+          isRestart = false;
         });
       } catch (error) {
         if (error instanceof ApiError && error.code !== 0) throw error;

@@ -6,6 +6,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { plural } from "../../../platform/plural.ts";
 import { maxStreams } from "../client/api.ts";
 import {
+  instanceOf,
   LogFollower,
   type LogFollowerOptions,
   type LogSource,
@@ -67,8 +68,9 @@ function useLog(
   return { lines, problems };
 }
 
-const matches = ({ text, source }: LogLine, filter: string): boolean =>
-  `${source} ${text}`.toLowerCase().includes(filter.toLowerCase());
+/** @param withSource whether the line is shown with its container's name */
+const matches = ({ text, source }: LogLine, filter: string, withSource: boolean): boolean =>
+  (withSource ? `${source} ${text}` : text).toLowerCase().includes(filter.toLowerCase());
 
 /**
  * Fetches the complete logs for a download, because the view may have loaded only the most recent
@@ -77,13 +79,13 @@ const matches = ({ text, source }: LogLine, filter: string): boolean =>
 async function readFullLogs(
   sources: readonly LogSource[],
   previous: boolean,
-  filter: string,
+  isWanted: (line: LogLine) => boolean,
 ): Promise<LogLine[]> {
   const parts: LogLine[][] = [];
   const failures: string[] = [];
   for (const source of sources)
     await readLog(source, { previous, follow: false }, (more) =>
-      parts.push(more.filter((line) => matches(line, filter))),
+      parts.push(more.filter(isWanted)),
     ).catch(({ message }: Error) => failures.push(`${source.label}: ${message}`));
   if (failures.length > 0)
     toast.set({
@@ -138,7 +140,8 @@ function Logs({
   const { lines, problems } = useLog(
     sources,
     { previous: Boolean(previous), fromStart },
-    container,
+    // Another restart makes another instance the previous one.
+    previous ? sources.map((source) => instanceOf(source, true)).join() : container,
   );
   const mayLackLines = useMemo(
     () =>
@@ -151,11 +154,12 @@ function Logs({
   useEffect(() => {
     if (filter && mayLackLines) setWhole(true);
   }, [filter, mayLackLines]);
-  const matching = useMemo(
-    () => (filter ? lines.filter((line) => matches(line, filter)) : lines),
-    [lines, filter],
-  );
   const withSource = withPod || allSources.length > 1;
+  const isWanted = (line: LogLine): boolean => matches(line, filter, withSource);
+  const matching = useMemo(
+    () => (filter ? lines.filter(isWanted) : lines),
+    [lines, filter, withSource],
+  );
 
   const box = useRef<HTMLDivElement>(null);
   /** The view stays at the end, until the user scrolls up. */
@@ -197,7 +201,7 @@ function Logs({
             type="button"
             disabled={lines.length === 0}
             onClick={async () =>
-              download(name, await readFullLogs(allSources, Boolean(previous), filter), withSource)
+              download(name, await readFullLogs(allSources, Boolean(previous), isWanted), withSource)
             }
           >
             Download
