@@ -29,6 +29,8 @@ export const CLUSTER_INFO_PATH = "/console/cluster.json";
 /** Cluster information that is not available from the Kubernetes API. */
 export interface ClusterInfo {
   name?: string | undefined;
+  /** The namespace of the kubeconfig's context. */
+  namespace?: string | undefined;
   /** The ports on which the cluster's machine serves Ingresses at *.localhost. */
   ingressPorts?: { http?: number; https?: number };
 }

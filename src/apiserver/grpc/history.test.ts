@@ -82,7 +82,12 @@ test("a deletion that waited for a finalizer names who asked for it, and who com
   for (const user of ["alice", "bob"]) {
     await s.call("POST", MAPS, { metadata: { name: "held", finalizers: ["example.com/hold"] } });
     using asker = servicesOf({ ...config, impersonate: { user, groups: ["system:masters"] } });
-    await asker.objects.delete({ apiVersion: "v1", kind: "ConfigMap", namespace: "default", name: "held" });
+    await asker.objects.delete({
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      namespace: "default",
+      name: "held",
+    });
     await s.call("PATCH", `${MAPS}/held`, { data: { a: "1" } }, MERGE);
     await s.call("PATCH", `${MAPS}/held`, { metadata: { finalizers: null } }, MERGE);
   }

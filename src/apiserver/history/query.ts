@@ -215,7 +215,8 @@ async function findPage(
       const change = await describe(decode, head, object, values, query);
       if (!change) continue;
       page.changes.push(change);
-      const deleted = change.type === "deleted" ? await metadataOf(source, head.path, values.before) : undefined;
+      const deleted =
+        change.type === "deleted" ? await metadataOf(source, head.path, values.before) : undefined;
       if (deleted?.deletionTimestamp) {
         deletions.byUid.set(deleted.uid, change);
         deletions.paths.add(head.path);

@@ -47,6 +47,7 @@ async function fetchClusterInfo(config: RestConfig, kubeconfig: string): Promise
   const context = await currentContext(kubeconfig ? [kubeconfig] : undefined);
   return {
     ...facts,
+    namespace: config.namespace,
     name:
       facts.name ??
       (context?.server === config.server ? context.name : new URL(config.server).host),

@@ -2,6 +2,7 @@
 // The layout around every view, and the global keyboard shortcuts.
 import type { ComponentChildren, FunctionComponent } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { AccessContext, readableNamespace, useReviewedAccess } from "./client/access.ts";
 import { cluster } from "./client/cluster.ts";
 import { useKinds } from "./client/discover.ts";
 import { Dock } from "./dock.tsx";
@@ -11,10 +12,19 @@ import { clusterTitle } from "./model/cluster-title.ts";
 import { type Kind, titleOf } from "./model/kind.ts";
 import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
+import { keepFocus } from "./ui/focus.ts";
 import { Icon } from "./ui/icons.tsx";
 import { useKeys } from "./ui/keys.ts";
 import { lazy } from "./ui/lazy.tsx";
-import { linkTo, listLink, NamespaceContext, type Route, setQuery, useRoute } from "./ui/route.ts";
+import {
+  linkTo,
+  listLink,
+  NamespaceContext,
+  parseRoute,
+  type Route,
+  setQuery,
+  useRoute,
+} from "./ui/route.ts";
 import { HistoryView } from "./views/history.tsx";
 import { CreateView } from "./views/new-view.tsx";
 import { ObjectView, parentLink } from "./views/object-view.tsx";
@@ -53,13 +63,31 @@ const pageTitle = (kind: Kind | undefined, { name, kind: at }: Route): string =>
  * The overview, the applications and namespaced lists have the namespace in their URL. Other views
  * keep the one that was chosen last.
  */
+const hasNamespaceInUrl = (route: Route, kind: Kind | undefined): boolean =>
+  !route.kind || route.kind === "applications" || (kind?.namespaced === true && !route.name);
+
+/** Replaces the chosen namespace if this user cannot read it. It may be another user's choice. */
+export async function startInReadableNamespace(
+  user: string,
+  kinds: readonly Kind[],
+): Promise<void> {
+  const route = parseRoute(location.hash);
+  const kind = kinds.find(({ id }) => id === route.kind);
+  const isInUrl = hasNamespaceInUrl(route, kind);
+  const chosen =
+    (isInUrl ? route.query.get("namespace") : localStorage.getItem(NAMESPACE_KEY)) ?? "";
+  const namespace = await readableNamespace(chosen, user, kinds);
+  if (namespace === chosen) return;
+  if (isInUrl) setQuery({ namespace });
+  else localStorage.setItem(NAMESPACE_KEY, namespace);
+}
+
 function useChosenNamespace(
   route: Route,
   kind: Kind | undefined,
 ): [string, (namespace: string) => void] {
   const [saved, setSaved] = useState(() => localStorage.getItem(NAMESPACE_KEY) ?? "");
-  const isInUrl =
-    !route.kind || route.kind === "applications" || (kind?.namespaced === true && !route.name);
+  const isInUrl = hasNamespaceInUrl(route, kind);
   const namespace = isInUrl ? (route.query.get("namespace") ?? "") : saved;
   useLayoutEffect(() => {
     setSaved(namespace);
@@ -115,6 +143,7 @@ export function Frame({
   const kinds = useKinds();
   const kind = kinds.find(({ id }) => id === route.kind);
   const [namespace, chooseNamespace] = useChosenNamespace(route, kind);
+  const access = useReviewedAccess(kinds, namespace);
   const [isFinding, setFinding] = useState(false);
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
@@ -125,7 +154,12 @@ export function Frame({
     document.title = `${clusterTitle(cluster.name)} · ${openExtraView?.title ?? pageTitle(kind, route)} · kubun`;
     setMenuOpen(false);
   }, [kind, route]);
+  useLayoutEffect(() => {
+    // The closed menu is hidden, with the link that had the focus.
+    if (!isMenuOpen && document.activeElement?.closest("#sidebar")) main.current!.focus();
+  }, [isMenuOpen]);
   useLayoutEffect(() => main.current!.scrollTo(0, 0), [viewKey]);
+  useEffect(() => keepFocus(main.current!), []);
 
   useKeys((key) => {
     if (key === ":") setFinding(true);
@@ -144,48 +178,50 @@ export function Frame({
   };
   return (
     <NamespaceContext.Provider value={namespace}>
-      <div class={isMenuOpen ? "frame menu-open" : "frame"}>
-        <a class="skip" href="#main" onClick={skip}>
-          Skip to the content
-        </a>
-        <header>
-          <button
-            type="button"
-            class="menu"
-            aria-label="Menu"
-            aria-controls="sidebar"
-            aria-expanded={isMenuOpen}
-            onClick={() => setMenuOpen(!isMenuOpen)}
-          >
-            <Icon name="menu" />
-          </button>
-          <a
-            class="brand"
-            href={linkTo(extraView?.id ?? "", namespace)}
-            title={`Cluster ${cluster.name}`}
-          >
-            <Icon name="logo" />
-            <span>{clusterTitle(cluster.name)}</span>
+      <AccessContext.Provider value={access}>
+        <div class={isMenuOpen ? "frame menu-open" : "frame"}>
+          <a class="skip" href="#main" onClick={skip}>
+            Skip to the content
           </a>
-          <NamespaceField value={namespace} onSelect={chooseNamespace} />
-          <button type="button" class="find" aria-label="Search" onClick={() => setFinding(true)}>
-            <Icon name="search" />
-            <span>Search</span>
-            <kbd>:</kbd>
-          </button>
-          {children}
-        </header>
-        <Sidebar current={route.kind ?? ""} extraView={extraView} />
-        <main id="main" ref={main} tabIndex={-1}>
-          {openExtraView ? (
-            <openExtraView.Body />
-          ) : (
-            <View key={viewKey} route={route} kind={kind} />
-          )}
-        </main>
-        <Dock />
-      </div>
-      {isFinding && <Finder kinds={kinds} close={() => setFinding(false)} />}
+          <header>
+            <button
+              type="button"
+              class="menu"
+              aria-label="Menu"
+              aria-controls="sidebar"
+              aria-expanded={isMenuOpen}
+              onClick={() => setMenuOpen(!isMenuOpen)}
+            >
+              <Icon name="menu" />
+            </button>
+            <a
+              class="brand"
+              href={linkTo(extraView?.id ?? "", namespace)}
+              title={`Cluster ${cluster.name}`}
+            >
+              <Icon name="logo" />
+              <span>{clusterTitle(cluster.name)}</span>
+            </a>
+            <NamespaceField value={namespace} onSelect={chooseNamespace} />
+            <button type="button" class="find" aria-label="Search" onClick={() => setFinding(true)}>
+              <Icon name="search" />
+              <span>Search</span>
+              <kbd>:</kbd>
+            </button>
+            {children}
+          </header>
+          <Sidebar current={route.kind ?? ""} extraView={extraView} />
+          <main id="main" ref={main} tabIndex={-1}>
+            {openExtraView ? (
+              <openExtraView.Body />
+            ) : (
+              <View key={viewKey} route={route} kind={kind} />
+            )}
+          </main>
+          <Dock />
+        </div>
+        {isFinding && <Finder kinds={access.kinds} close={() => setFinding(false)} />}
+      </AccessContext.Provider>
     </NamespaceContext.Provider>
   );
 }

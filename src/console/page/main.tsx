@@ -13,7 +13,7 @@ import {
 } from "./client/api.ts";
 import { cluster, loadClusterFacts } from "./client/cluster.ts";
 import { discover } from "./client/discover.ts";
-import { Frame, startLink } from "./frame.tsx";
+import { Frame, startInReadableNamespace, startLink } from "./frame.tsx";
 import { KindsProvider } from "./kinds-provider.tsx";
 import { clusterTitle } from "./model/cluster-title.ts";
 import type { Kind } from "./model/kind.ts";
@@ -32,7 +32,9 @@ async function loadSession(): Promise<Session> {
     "/apis/authentication.k8s.io/v1/selfsubjectreviews",
     review,
   );
-  return { user: status.userInfo.username, kinds: await discover() };
+  const session = { user: status.userInfo.username, kinds: await discover() };
+  await startInReadableNamespace(session.user, session.kinds);
+  return session;
 }
 
 /**

@@ -1,8 +1,8 @@
 /** @jsxImportSource preact */
-// Every kind of the cluster, by category.
+// The kinds and views that the user may read, by category.
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { useKinds } from "./client/discover.ts";
+import { useAccess } from "./client/access.ts";
 import { backend } from "./model/backend.ts";
 import { type Category, categoriesOf } from "./model/categories.ts";
 import { type Kind, titleOf } from "./model/kind.ts";
@@ -59,7 +59,9 @@ export function Sidebar({
   current: string;
   extraView?: { id: string; title: string };
 }) {
-  const kinds = useKinds();
+  const { kinds, clusterWide } = useAccess();
+  const seesPods = kinds.some(({ id }) => id === "pods");
+  const seesCluster = clusterWide.has("pods") && clusterWide.has("nodes");
   const namespace = useNamespace();
   const categories = useMemo(() => categoriesOf(kinds), [kinds]);
   const link = (id: string, href: string, title: ComponentChildren) =>
@@ -94,7 +96,13 @@ export function Sidebar({
       ])}
       {link("history", "#/history", [<Icon name="History" />, "History"])}
       {categories.map(({ title, kinds: categoryKinds, groups }) => {
-        const views = title === "Networking" ? Object.entries(networkViews) : [];
+        const views =
+          title === "Networking"
+            ? Object.entries(networkViews).filter(([id]) =>
+                id === "flows" ? seesPods : seesCluster,
+              )
+            : [];
+        if (categoryKinds.length + groups.length + views.length === 0) return null;
         const isCurrent =
           includesCurrent(categoryKinds) ||
           groups.some(([, members]) => includesCurrent(members)) ||

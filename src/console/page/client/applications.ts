@@ -74,6 +74,8 @@ export interface Diagnosis {
   readonly diagram: Diagram;
   /** Why network policies could not be evaluated. */
   readonly policyProblem?: ApiError | undefined;
+  /** The user may not ask nodes on which ports their pods listen. */
+  readonly lacksSockets?: boolean;
 }
 
 /** The keys of ConfigMaps and Secrets, by the object's ID. The values are not kept. */

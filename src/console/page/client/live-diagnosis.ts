@@ -30,7 +30,7 @@ async function follow(
       signal,
       reader.sockets,
     );
-    if (!signal.aborted) show(diagnosis);
+    if (!signal.aborted) show({ ...diagnosis, lacksSockets: reader.isForbidden });
     void reader.refresh(diagnosis.snapshot, signal).then((isNew) => isNew && changed.resolve());
   };
   await update();

@@ -34,12 +34,15 @@ export class SocketReader {
   sockets: PodSockets = {};
   /** The nodes that this user may not ask, or whose kubelet has no such endpoint. */
   readonly #refusing = new Set<string>();
+  /** Whether the user lacks the permission for a node. */
+  isForbidden = false;
   #nextReadAt = 0;
 
-  /** Resolves with whether `sockets` has changed. */
+  /** Resolves with whether `sockets` or `isForbidden` has changed. */
   async refresh(snapshot: Snapshot, signal: AbortSignal): Promise<boolean> {
     if (performance.now() < this.#nextReadAt) return false;
     this.#nextReadAt = Number.POSITIVE_INFINITY;
+    const before = JSON.stringify([this.sockets, this.isForbidden]);
     const pods = servingPods(snapshot);
     const nodes = [...new Set(pods.map(({ spec }) => spec.nodeName!))].slice(0, MAX_NODES);
     const answers = await Promise.all(
@@ -47,11 +50,10 @@ export class SocketReader {
     );
     this.#nextReadAt = performance.now() + PERIOD;
     const uids = new Set(pods.map(({ metadata }) => metadata.uid));
-    const before = JSON.stringify(this.sockets);
     this.sockets = Object.fromEntries(
       answers.flatMap(Object.entries).filter(([uid]) => uids.has(uid)),
     );
-    return JSON.stringify(this.sockets) !== before;
+    return JSON.stringify([this.sockets, this.isForbidden]) !== before;
   }
 
   async #read(node: string, namespace: string, signal: AbortSignal): Promise<PodSockets> {
@@ -62,7 +64,9 @@ export class SocketReader {
       });
       return (await response.json()) as PodSockets;
     } catch (error) {
-      if ([401, 403, 404, 405].includes((error as ApiError).code)) this.#refusing.add(node);
+      const { code } = error as ApiError;
+      if ([401, 403, 404, 405].includes(code)) this.#refusing.add(node);
+      this.isForbidden ||= code === 403;
       return {};
     }
   }

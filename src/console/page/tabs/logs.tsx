@@ -201,7 +201,11 @@ function Logs({
             type="button"
             disabled={lines.length === 0}
             onClick={async () =>
-              download(name, await readFullLogs(allSources, Boolean(previous), isWanted), withSource)
+              download(
+                name,
+                await readFullLogs(allSources, Boolean(previous), isWanted),
+                withSource,
+              )
             }
           >
             Download

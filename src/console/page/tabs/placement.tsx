@@ -6,6 +6,7 @@ import { plural } from "../../../platform/plural.ts";
 import type { ExplainSchedulingResponse } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { useLoaded } from "../client/objects.ts";
 import { callCluster, type ProtoJson } from "../client/rpc.ts";
+import { Alert } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 import { ScrollArea } from "../ui/scroll-area.tsx";
 import type { TabProps } from "../ui/tab.ts";
@@ -67,7 +68,7 @@ export function SchedulingTab({ object: { metadata, spec } }: TabProps<core.Pod>
     (signal) => callCluster("ExplainScheduling", { namespace, pod: name }, signal),
     [uid, nodeName],
   );
-  if (problem) return <p role="alert">{problem.message}</p>;
+  if (problem) return <Alert of={problem} />;
   if (!value) return <p role="status">Running the scheduler’s plugins …</p>;
   const { nodes = [], weights = {} } = value;
   // A plugin that gives all feasible nodes the same score gets no column.

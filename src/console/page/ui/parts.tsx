@@ -3,6 +3,7 @@
 import { type ComponentChildren, Fragment } from "preact";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { useKinds } from "../client/discover.ts";
+import { describeDenial } from "../model/access.ts";
 import type { Health } from "../model/health.ts";
 import { kindOf, type Reference } from "../model/kind.ts";
 import { formatAge, localTime } from "../model/text.ts";
@@ -131,8 +132,12 @@ export const TableCard = ({
 export const Badge = ({ of }: { of: Health | undefined }) =>
   of ? <span class={`badge ${of.tone ?? ""}`}>{of.label}</span> : null;
 
-export const Alert = ({ of }: { of: { message: string } | undefined }) =>
-  of ? <p role="alert">{of.message}</p> : null;
+/** What the user may not read is no failure, so it is said quietly. */
+export function Alert({ of }: { of: { message: string } | undefined }) {
+  if (!of) return null;
+  const denial = describeDenial(of.message);
+  return denial ? <p class="soft">{denial}</p> : <p role="alert">{of.message}</p>;
+}
 
 interface ObjectLinkProps {
   to: Reference;

@@ -24,7 +24,7 @@ function decoded(part: string): string {
   }
 }
 
-function parse(hash: string): Route {
+export function parseRoute(hash: string): Route {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?");
   const [kind, namespace, name, tab = "summary"] = path.split("/").map(decoded);
   return {
@@ -54,9 +54,9 @@ export function linkTo(kind: string, namespace?: string, name?: string, tab?: st
 }
 
 export function useRoute(): Route {
-  const [route, setRoute] = useState(() => parse(location.hash));
+  const [route, setRoute] = useState(() => parseRoute(location.hash));
   useEffect(() => {
-    const changed = () => setRoute(parse(location.hash));
+    const changed = () => setRoute(parseRoute(location.hash));
     addEventListener("hashchange", changed);
     return () => removeEventListener("hashchange", changed);
   }, []);
@@ -65,7 +65,7 @@ export function useRoute(): Route {
 
 /** Changes parameters of the current view, without a new entry in the history. */
 export function setQuery(changes: Readonly<Record<string, string>>): void {
-  const query = { ...Object.fromEntries(parse(location.hash).query), ...changes };
+  const query = { ...Object.fromEntries(parseRoute(location.hash).query), ...changes };
   history.replaceState(null, "", withQuery(location.hash.split("?")[0] || "#/", query));
   dispatchEvent(new HashChangeEvent("hashchange"));
 }

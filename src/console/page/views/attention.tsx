@@ -1,6 +1,5 @@
 /** @jsxImportSource preact */
 // The causes of a diagnosis, and what it could not read.
-import { hasLocalSession } from "../client/api.ts";
 import type { Diagnosis } from "../client/applications.ts";
 import type { Cause } from "../model/applications/diagram.ts";
 import { titleOf } from "../model/kind.ts";
@@ -35,36 +34,30 @@ export function Attention({ causes }: { causes: readonly Cause[] }) {
 }
 
 /** Shows a single message for all failed requests. */
-export function Unread({ of: { listings, policyProblem, snapshot } }: { of: Diagnosis }) {
+export function Unread({ of }: { of: Diagnosis }) {
+  const { listings, policyProblem, lacksSockets, snapshot } = of;
   const failed = listings.filter(({ problem }) => problem);
   const other = [...failed.map(({ problem }) => problem), policyProblem].find(
     (problem) => problem && problem.code !== 403,
   );
   if (other) return <p role="alert">{other.message}</p>;
-  const titles = [...new Set(failed.map(({ kind }) => titleOf(kind)))];
-  const example =
-    (failed.find(({ kind }) => kind.id === "pods") ?? failed[0])?.problem ?? policyProblem;
-  if (!example) return null;
-  return (
-    <div class="notice">
-      {titles.length > 0 && (
-        <strong>Your RBAC permissions do not include listing {titles.join(", ")}. </strong>
-      )}
-      {policyProblem && (
-        <strong>Your permissions do not suffice to evaluate network policies.</strong>
-      )}
-      <p>
-        Problems with these are not shown.{" "}
-        {snapshot.namespace ? "Choose another namespace" : "Choose a namespace that you can access"}
-        {hasLocalSession() ? (
-          "."
-        ) : (
-          <>
-            , or run <code>kubun console</code> to sign in with your kubeconfig.
-          </>
-        )}
+  if (listings.every(({ kind, problem }) => problem || !kind.namespaced))
+    return (
+      <p class="card empty">
+        You may not list anything in {snapshot.namespace || "the whole cluster"}. Enter a namespace
+        of yours at the top.
       </p>
-      <small>{example.message}</small>
-    </div>
+    );
+  const unread = [
+    ...(lacksSockets ? ["the ports on which pods listen"] : []),
+    ...(policyProblem ? ["the effect of network policies"] : []),
+    ...new Set(failed.map(({ kind }) => titleOf(kind))),
+  ];
+  if (unread.length === 0) return null;
+  return (
+    <details class="soft">
+      <summary>Your permissions limit these checks</summary>
+      The console cannot check {unread.join(", ")}.
+    </details>
   );
 }

@@ -1,6 +1,6 @@
 /** @jsxImportSource preact */
 // The history of changes, for the cluster and for one object.
-import { useKinds } from "../client/discover.ts";
+import { useAccess } from "../client/access.ts";
 import type { Kind } from "../model/kind.ts";
 import { lazy } from "../ui/lazy.tsx";
 import { setQuery, useNamespace, useRoute } from "../ui/route.ts";
@@ -10,7 +10,7 @@ const Timeline = lazy(async () => (await import("../ui/timeline.tsx")).Timeline)
 export function HistoryView() {
   const namespace = useNamespace();
   const resource = useRoute().query.get("kind") ?? "";
-  const kinds = useKinds().toSorted((a, b) => a.kind.localeCompare(b.kind));
+  const kinds = useAccess().kinds.toSorted((a, b) => a.kind.localeCompare(b.kind));
   return (
     <article class="view">
       <div class="heading">

@@ -11,7 +11,7 @@ import { usePolled } from "../client/objects.ts";
 import { callCluster, type ProtoJson } from "../client/rpc.ts";
 import { pathOf } from "../model/kind.ts";
 import { formatAge, toneOf } from "../model/text.ts";
-import { Badge } from "../ui/parts.tsx";
+import { Alert, Badge } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 
 type Node = ProtoJson<TopologyResponse_Node>;
@@ -170,7 +170,7 @@ export function Network() {
         <span>{[...new Set(nodes.map(({ network }) => network))].join(", ")}</span>
         <ShowSessionsButton nodes={nodes} />
       </div>
-      {problem && <p role="alert">{problem.message}</p>}
+      <Alert of={problem} />
       {!value && !problem && <p role="status">Loading …</p>}
       {nodes.length > 0 && nodes.length <= MAX_DRAWN_NODES && <Diagram nodes={nodes} />}
       {pending.length > 0 && (

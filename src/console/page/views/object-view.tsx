@@ -150,7 +150,7 @@ export function ObjectView({
       </nav>
       {isDeleted && <p role="alert">This {kind.kind} was deleted. Its last state is shown.</p>}
       <Alert of={problem} />
-      {forbiddenReason && <p role="alert">{forbiddenReason}</p>}
+      {forbiddenReason && <p class="soft">{forbiddenReason}</p>}
       {object && !forbiddenReason && current.Body && (
         <current.Body kind={kind} object={object as never} />
       )}

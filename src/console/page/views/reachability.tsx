@@ -5,6 +5,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { getJson } from "../client/api.ts";
 import { useLoaded } from "../client/objects.ts";
 import { callCluster } from "../client/rpc.ts";
+import { Alert } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 
 /** The maximum number of suggested pods. Other names can still be typed. */
@@ -117,7 +118,7 @@ function Verdict({ of: { from, to, port, protocol } }: { of: Connection }) {
       ),
     [from, to, port, protocol],
   );
-  if (problem) return <p role="alert">{problem.message}</p>;
+  if (problem) return <Alert of={problem} />;
   if (!value) return null;
   if (value.unknown)
     return (

@@ -94,7 +94,11 @@ export function Drawing({ application, namespace, show, onShown }: DrawingProps)
   }, [application]);
   useLayoutEffect(() => {
     if (!show || !layout) return;
-    focusBox(elementsIn(canvas.current!).get(show));
+    const elements = elementsIn(canvas.current!);
+    focusBox(elements.get(show));
+    // On a narrow screen, the mark of an arrow is beyond the edge.
+    const marked = arrows.find(({ from, problems }) => from.id === show && problems.length > 0);
+    elements.get(marked?.id ?? show)?.scrollIntoView({ block: "nearest", inline: "nearest" });
     onShown();
   }, [show, layout]);
 
