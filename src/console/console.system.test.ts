@@ -351,7 +351,7 @@ items:
       subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "bob" }],
     });
     await reloadAs("bob-1");
-    await shows('User "bob" cannot list resource "pods"');
+    await shows("Your permissions limit these checks");
     await shows("Nodes\n1");
     await go("#/nodes/-/n");
     const disabledReasons = [

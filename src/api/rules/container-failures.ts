@@ -1,6 +1,6 @@
 // Why a pod's containers fail, from its status.
 import type * as core from "../gen/core/v1.ts";
-import { initAndRegularContainers } from "./pods.ts";
+import { initAndRegularContainers, isActive } from "./pods.ts";
 
 /** Milliseconds that a container must run before the kubelet resets its restart backoff. */
 export const BACKOFF_RESET_MS = 600_000;
@@ -43,17 +43,36 @@ function describeExit(
   return `exited with code ${exitCode}${meaning ? ` (${meaning})` : ""}`;
 }
 
+const sandboxConditionOf = ({ status }: core.Pod): core.PodCondition | undefined =>
+  status?.conditions?.find(({ type }) => type === "PodReadyToStartContainers");
+
+const lacksSandbox = (pod: core.Pod): boolean =>
+  isActive(pod) && sandboxConditionOf(pod)?.status === "False";
+
+/**
+ * Whether an earlier instance of a container ended because its pod lost the sandbox, as all do when
+ * their node restarts. That says nothing about the container.
+ */
+export function endedWithSandbox(pod: core.Pod, exit: core.ContainerStateTerminated): boolean {
+  const { status, lastTransitionTime = "" } = sandboxConditionOf(pod) ?? {};
+  const finishedAt = exit.finishedAt ?? lastTransitionTime;
+  return lacksSandbox(pod) || (status === "True" && finishedAt < lastTransitionTime);
+}
+
 function failureOf(
+  pod: core.Pod,
   status: core.ContainerStatus,
   container: core.Container | undefined,
   now: number,
 ): Omit<ContainerFailure, "container"> | undefined {
   const { waiting, running, terminated } = status.state ?? {};
-  const last = status.lastState?.terminated;
+  const isBackingOff = waiting?.reason === "CrashLoopBackOff";
+  const ended = status.lastState?.terminated;
+  const last = ended && (isBackingOff || !endedWithSandbox(pod, ended)) ? ended : undefined;
   const nonEmpty = (...messages: (string | undefined)[]) =>
     messages.filter((message): message is string => Boolean(message));
   if (terminated)
-    return terminated.exitCode === 0
+    return terminated.exitCode === 0 || lacksSandbox(pod)
       ? undefined
       : {
           description: describeExit(terminated, container),
@@ -88,11 +107,13 @@ function failureOf(
     : undefined;
 }
 
-export function containerFailures({ spec, status }: core.Pod, now: number): ContainerFailure[] {
+export function containerFailures(pod: core.Pod, now: number): ContainerFailure[] {
+  const { spec, status } = pod;
   const containers = initAndRegularContainers(spec);
   return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])].flatMap(
     (one) => {
       const failure = failureOf(
+        pod,
         one,
         containers.find(({ name }) => name === one.name),
         now,

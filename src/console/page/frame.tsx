@@ -26,7 +26,6 @@ import {
   useRoute,
 } from "./ui/route.ts";
 import { HistoryView } from "./views/history.tsx";
-import { CreateView } from "./views/new-view.tsx";
 import { ObjectView, parentLink } from "./views/object-view.tsx";
 import { Overview } from "./views/overview.tsx";
 import { TableView } from "./views/table-view.tsx";
@@ -42,6 +41,7 @@ export interface ExtraView {
 }
 
 const Applications = lazy(async () => (await import("./views/applications/view.tsx")).Applications);
+const CreateView = lazy(async () => (await import("./views/new-view.tsx")).CreateView);
 const Flows = lazy(async () => (await import("./views/flows.tsx")).Flows);
 const Network = lazy(async () => (await import("./views/network.tsx")).Network);
 const Reachability = lazy(async () => (await import("./views/reachability.tsx")).Reachability);

@@ -270,9 +270,13 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
           await page.until(
             `/Err|BackOff|Not ready${/PVC|node/.test(name) ? "|Pending" : ""}/.test(document.querySelector('[aria-label="Pods"]').textContent)`,
           );
-        await marksAre(
-          expect.stringMatching(new RegExp(`^${link} \\| Broken: .*${sentence.source}`)),
-        );
+        // Only failing requests make a fault "Broken".
+        await eventually(async () => {
+          const level = (await visit()).endsWith("200") ? "Warning" : "Broken";
+          expect(await marksOn(page)).toEqual([
+            expect.stringMatching(new RegExp(`^${link} \\| ${level}: .*${sentence.source}`)),
+          ]);
+        });
         expect(await layoutFaultsOn(page)).toEqual([]);
         await keepPicture(name);
         await userOf(page).navigate("#/?namespace=default");

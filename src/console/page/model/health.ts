@@ -5,15 +5,18 @@ import type * as batch from "../../../api/gen/batch/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { summarizePod } from "../../../api/printers/pod.ts";
-import { BACKOFF_RESET_MS } from "../../../api/rules/container-failures.ts";
+import { BACKOFF_RESET_MS, endedWithSandbox } from "../../../api/rules/container-failures.ts";
 import { plural } from "../../../platform/plural.ts";
 import { backend } from "./backend.ts";
+import { isRecent, isStarting } from "./settling.ts";
 import { parseDuration, type Tone, toneOf } from "./text.ts";
 
 export interface Health {
   label: string;
   tone: Tone;
   detail?: string;
+  /** The object is starting, stopping or updating, and nothing has gone wrong. */
+  isInProgress?: boolean;
 }
 
 export interface Condition {
@@ -45,7 +48,8 @@ export const conditionOf = (
 export const isFinished = ({ status }: core.Pod): boolean =>
   status?.phase === "Succeeded" || status?.phase === "Failed";
 
-export const needsAttention = ({ tone }: Health): boolean => tone === "bad" || tone === "busy";
+export const needsAttention = ({ tone, isInProgress }: Health): boolean =>
+  !isInProgress && (tone === "bad" || tone === "busy");
 
 /**
  * A recently restarted pod is not "good": between crashes, a pod is Running, and even Ready if it
@@ -71,11 +75,27 @@ export function podRowTone(ready: string, status: string, restarts: string, elap
   return podTone(status, readyCount === total, ago + elapsed);
 }
 
+/** When a container last ended by itself, in milliseconds since the epoch. 0 if none has. */
+function lastExitOf(pod: core.Pod): number {
+  const { containerStatuses = [], initContainerStatuses = [] } = pod.status ?? {};
+  const exits = [...containerStatuses, ...initContainerStatuses.filter(({ started }) => started)]
+    .flatMap(({ lastState }) => lastState?.terminated ?? [])
+    .filter((exit) => !endedWithSandbox(pod, exit));
+  return Math.max(0, ...exits.map(({ finishedAt = "" }) => Date.parse(finishedAt) || 0));
+}
+
 export function podHealth(pod: core.Pod, now: number): Health {
-  const { reason, restarts, lastRestart } = summarizePod(pod);
+  const { deletionTimestamp } = pod.metadata;
+  if (deletionTimestamp)
+    return { label: "Terminating", tone: "busy", isInProgress: isRecent(deletionTimestamp, now) };
+  const { reason, restarts } = summarizePod(pod);
   const isReady = conditionOf(pod, "Ready") !== undefined;
   const unscheduled = conditionOf(pod, "PodScheduled", "False");
-  const tone = podTone(reason || "Pending", isReady, now - lastRestart);
+  const tone = podTone(reason || "Pending", isReady, now - lastExitOf(pod));
+  if (!isReady && !isFinished(pod) && reason !== "CrashLoopBackOff" && isStarting(pod, now)) {
+    const label = tone === "busy" && reason !== "Running" ? reason || "Pending" : "Starting";
+    return { label, tone: "busy", isInProgress: true };
+  }
   if (reason === "Running" && tone !== "good")
     return isReady
       ? { label: "Restarted", tone, detail: plural(restarts, "restart") }
@@ -166,6 +186,10 @@ export function healthOf(
   now = backend.now(),
 ): Health | undefined {
   if (object.metadata.deletionTimestamp && kind !== "pods")
-    return { label: "Terminating", tone: "busy" };
+    return {
+      label: "Terminating",
+      tone: "busy",
+      isInProgress: isRecent(object.metadata.deletionTimestamp, now),
+    };
   return byKind[kind]?.(object as never, now) ?? genericHealth(object);
 }

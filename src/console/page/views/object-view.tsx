@@ -11,7 +11,6 @@ import { backend } from "../model/backend.ts";
 import { healthOf } from "../model/health.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
 import { EventsTab } from "../tabs/events-tab.tsx";
-import { PodLogsTab, WorkloadLogsTab } from "../tabs/logs.tsx";
 import { useKeys } from "../ui/keys.ts";
 import { lazy } from "../ui/lazy.tsx";
 import { useNow } from "../ui/now.ts";
@@ -41,14 +40,14 @@ const tabs: readonly Tab[] = [
   {
     id: "logs",
     title: "Logs",
-    Body: PodLogsTab,
+    Body: lazy<TabProps<core.Pod>>(async () => (await import("../tabs/logs.tsx")).PodLogsTab),
     kinds: ["pods"],
     permission: { verb: "get", subresource: "log" },
   },
   {
     id: "logs",
     title: "Logs",
-    Body: WorkloadLogsTab,
+    Body: lazy<TabProps>(async () => (await import("../tabs/logs.tsx")).WorkloadLogsTab),
     kinds: workloadKinds,
     permission: { verb: "get", subresource: "log", otherResource: { group: "", resource: "pods" } },
   },

@@ -7,7 +7,7 @@ import { getJson } from "../client/api.ts";
 import type { Listing } from "../client/listing.ts";
 import { useLiveDiagnosis } from "../client/live-diagnosis.ts";
 import { useLoaded } from "../client/objects.ts";
-import { type Cause, causesOf } from "../model/applications/diagram.ts";
+import { type Cause, causesOf, type Diagram } from "../model/applications/diagram.ts";
 import { objectsOf } from "../model/applications/snapshot.ts";
 import { backend } from "../model/backend.ts";
 import { healthOf, needsAttention } from "../model/health.ts";
@@ -27,10 +27,12 @@ const MAX_WARNINGS = 10;
 
 const tileKinds = ["nodes", "pods", "deployments.apps"];
 
-function Tile({ of: { kind, objects, namespace } }: { of: Listing }) {
-  const unhealthy = [...objects.values()]
-    .flatMap((object) => healthOf(kind.id, object) ?? [])
-    .filter(needsAttention);
+function Tile({ of: { kind, objects, namespace }, diagram }: { of: Listing; diagram: Diagram }) {
+  const states = [...objects.values()].flatMap(
+    (object) => diagram.boxes.get(idOf(object))?.health ?? healthOf(kind.id, object) ?? [],
+  );
+  const unhealthy = states.filter(needsAttention);
+  const inProgress = states.filter(({ isInProgress }) => isInProgress).length;
   const tone = unhealthy.some((health) => health.tone === "bad") ? "bad" : "busy";
   return (
     <li>
@@ -41,6 +43,8 @@ function Tile({ of: { kind, objects, namespace } }: { of: Listing }) {
           <span
             class={tone}
           >{`${unhealthy.length} ${unhealthy.length === 1 ? "needs" : "need"} attention`}</span>
+        ) : inProgress > 0 ? (
+          <span>{inProgress} in progress</span>
         ) : (
           objects.size > 0 && <span class="good">All healthy</span>
         )}
@@ -84,7 +88,8 @@ export function Overview() {
       <ul class="tiles">
         {diagnosis?.listings.map(
           (one) =>
-            tileKinds.includes(one.kind.id) && !one.problem && <Tile key={one.kind.id} of={one} />,
+            tileKinds.includes(one.kind.id) &&
+            !one.problem && <Tile key={one.kind.id} of={one} diagram={diagnosis.diagram} />,
         )}
         <UsageTiles machines={machines} />
       </ul>

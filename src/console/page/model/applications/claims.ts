@@ -6,6 +6,7 @@ import { isActive } from "../../../../api/rules/pods.ts";
 import { idOf, refOf } from "../../../../api/rules/references/objects.ts";
 import { conditionOf, healthOf, needsAttention } from "../health.ts";
 import { reasonOf } from "../reasons.ts";
+import { isRecent, latestOf } from "../settling.ts";
 import { type Context, keyOf } from "./context.ts";
 import { type Box, connect, type Finding, mark } from "./diagram.ts";
 import type { Workload } from "./owners.ts";
@@ -43,6 +44,9 @@ function problemOf(
   const warnings = context.eventsOf(claim);
   const [fault] = context.linksFrom(claim).flatMap(({ faults }) => faults);
   const failure = fault?.message ?? warnings[0]?.message;
+  const since = latestOf([claim, pod].map((each) => each?.metadata.creationTimestamp));
+  // A provisioner needs a moment.
+  if (health.label === "Pending" && !failure && isRecent(since, now)) return undefined;
   const title = `PVC ${claim.metadata.name}`;
   const common = { label: health.label, cause: idOf(claim) };
   if (health.label !== "Pending" || !(pod || failure)) {

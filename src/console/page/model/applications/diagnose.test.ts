@@ -149,6 +149,86 @@ test.each<[string, KubeObject[]]>([
   expect(messagesOf(snapshotOf(objects))).toEqual([]);
 });
 
+/** The snapshots' time is 1000. */
+const podStatus = (container: object, conditions: Record<string, [string, number]> = {}) => ({
+  phase: "Running",
+  conditions: Object.entries(conditions).map(([type, [status, seconds]]) => ({
+    type,
+    status,
+    lastTransitionTime: at(seconds),
+  })),
+  containerStatuses: [{ name: "c", restartCount: 0, ...container }],
+});
+const runningSince = (seconds: number) => ({ state: { running: { startedAt: at(seconds) } } });
+const killed = { terminated: { exitCode: 137, reason: "Error", finishedAt: at(980) } };
+const restarted = { ...runningSince(990), ready: true, restartCount: 1, lastState: killed };
+const probed = podSpec({ readinessProbe: { periodSeconds: 1 } });
+
+test.each<[string, object, object, string[]]>([
+  ["does not listen yet", probed, podStatus(runningSince(995)), []],
+  ["is not ready in time", probed, podStatus(runningSince(900)), ["bad"]],
+  [
+    "is within its startupProbe",
+    podSpec({ startupProbe: { periodSeconds: 10, failureThreshold: 30 } }),
+    podStatus(runningSince(900)),
+    [],
+  ],
+  [
+    "was ready for a moment",
+    probed,
+    podStatus(runningSince(990), { ContainersReady: ["False", 998] }),
+    ["bad"],
+  ],
+  [
+    "has stopped with its node",
+    probed,
+    podStatus({ state: killed }, { PodReadyToStartContainers: ["False", 990] }),
+    [],
+  ],
+  [
+    "does not get a sandbox again",
+    probed,
+    podStatus({ state: killed }, { PodReadyToStartContainers: ["False", 900] }),
+    ["bad"],
+  ],
+  [
+    "was restarted with its node",
+    probed,
+    podStatus(restarted, { PodReadyToStartContainers: ["True", 989], Ready: ["True", 991] }),
+    [],
+  ],
+  [
+    "was killed by itself",
+    probed,
+    podStatus(restarted, { PodReadyToStartContainers: ["True", 1], Ready: ["True", 991] }),
+    ["busy"],
+  ],
+])("a container that %s", (_, spec, status, tones) => {
+  const objects = app("a", spec as typeof probed, status);
+  const events = [
+    { involvedObject: { uid: "Pod a-0" }, reason: "Unhealthy", message: "Readiness probe failed" },
+  ] as core.Event[];
+  const causes = causesOf(diagnose({ ...snapshotOf(objects), events }));
+  expect<string[]>(causes.map(({ tone }) => tone)).toEqual(tones);
+});
+
+test("a fault is only a warning while another pod serves", () => {
+  const failing = app("a", podSpec(), waiting("ImagePullBackOff"), 1);
+  const tonesOf = (objects: KubeObject[]) =>
+    causesOf(diagnose(snapshotOf(objects))).map(({ tone }) => tone);
+  expect(tonesOf(failing)).toEqual(["bad"]);
+  expect(tonesOf([...failing, app("a").at(-1)!])).toEqual(["busy"]);
+});
+
+test("a Deployment without pods is starting, until that takes too long", () => {
+  const [deployment, service] = app("a", podSpec(), {}) as [KubeObject, KubeObject];
+  expect(messagesOf(snapshotOf([deployment, service]))).toEqual(["Deployment a: 0/2 ready"]);
+  deployment.metadata.creationTimestamp = at(999);
+  const diagram = diagnose(snapshotOf([deployment, service]));
+  expect(causesOf(diagram)).toEqual([]);
+  expect([...diagram.boxes.values()][0]!.health?.label).toBe("Starting");
+});
+
 test("a Service of a workload that is scaled to zero has no endpoints", () => {
   expect(messagesOf(snapshotOf(app("a", podSpec(), running, 0)))).toEqual([
     "Service a has no ready endpoints: Deployment a has no replicas",

@@ -4,7 +4,7 @@ import { idOfRef, type ObjectRef } from "../../../../api/rules/references/object
 import type { Health } from "../health.ts";
 
 export interface Problem {
-  /** "busy" if the application may work all the same. */
+  /** "bad" if requests fail now, or a Job has failed. */
   readonly tone: "bad" | "busy";
   /** One or two words. */
   readonly label: string;
@@ -19,7 +19,7 @@ export interface Box {
   readonly ref: ObjectRef;
   /** Set if there is no object to open. */
   readonly absence?: "missing" | "optional" | "unknown" | undefined;
-  readonly health?: Health | undefined;
+  health?: Health | undefined;
   /** Such as hosts or ports. */
   readonly detail?: string | undefined;
   /** Set for a group of pods. The least healthy is first. */
@@ -77,6 +77,11 @@ export function mark({ id, problems }: Box | Arrow, finding: Finding): void {
   const { cause = `${id} ${message}` } = finding;
   if (!problems.some((other) => other.cause === cause))
     problems.push({ ...finding, message, cause });
+}
+
+/** Turns failures into warnings, where requests are known to succeed. */
+export function soften({ problems }: Box | Arrow): void {
+  for (const [i, problem] of problems.entries()) problems[i] = { ...problem, tone: "busy" };
 }
 
 /** The problems of a box and of the arrows that leave it. */

@@ -6,12 +6,23 @@ import {
 } from "../../../../api/rules/container-failures.ts";
 import { needsAttention, podHealth } from "../health.ts";
 import { reasonOf } from "../reasons.ts";
+import { isRecent } from "../settling.ts";
 import { schedulingFailureOf } from "./claims.ts";
 import type { Context } from "./context.ts";
 import type { Finding } from "./diagram.ts";
 
-/** Milliseconds that a pod may take to start, or to go after its grace period, without a mark. */
-const SETTLING_TIME = 30_000;
+/** The scheduler's reasons that end by themselves, while a node or a volume becomes ready. */
+const PASSING_OBSTACLE = /not-ready|unreachable|unbound immediate|no nodes available/;
+
+/** Whether a new pod only waits for its place, which may be that of a pod that is stopping. */
+function awaitsItsTurn(context: Context, pod: core.Pod): boolean {
+  const failure = schedulingFailureOf(pod);
+  if (!failure || !isRecent(pod.metadata.creationTimestamp, context.snapshot.now)) return false;
+  const siblings = context.workloadOf(pod)?.pods ?? [];
+  return (
+    PASSING_OBSTACLE.test(failure) || siblings.some(({ metadata }) => metadata.deletionTimestamp)
+  );
+}
 
 function describeFailure(
   { container, description, messages, log }: ContainerFailure,
@@ -33,14 +44,12 @@ function describeFailure(
 export function podProblem(context: Context, pod: core.Pod): Finding | undefined {
   const { now } = context.snapshot;
   const health = podHealth(pod, now);
-  if (!needsAttention(health)) return undefined;
+  if (!needsAttention(health) || awaitsItsTurn(context, pod)) return undefined;
   const { label } = health;
-  const { creationTimestamp = "", deletionTimestamp } = pod.metadata;
-  const isRecent = now - Date.parse(deletionTimestamp ?? creationTimestamp) < SETTLING_TIME;
-  if (deletionTimestamp) {
+  if (pod.metadata.deletionTimestamp) {
     const awaited = pod.metadata.finalizers?.join(", ") || "its containers to stop";
     const message = `Pod ${pod.metadata.name} is being deleted, and waits for ${awaited}`;
-    return isRecent ? undefined : { tone: "busy", label, message };
+    return { tone: "busy", label, message };
   }
   const unscheduled = schedulingFailureOf(pod);
   if (unscheduled) {
@@ -50,7 +59,6 @@ export function podProblem(context: Context, pod: core.Pod): Finding | undefined
   }
   const warnings = context.eventsOf(pod).filter(({ reason }) => reason !== "FailedScheduling");
   const hasFailed = health.tone === "bad" || warnings.length > 0;
-  if (isRecent && !hasFailed && !health.detail) return undefined;
   const [failure] = containerFailures(pod, now);
   const init = pod.status?.initContainerStatuses?.findLast(({ state }) => state?.running);
   if (!failure && init && label.startsWith("Init:"))

@@ -10,6 +10,7 @@ import {
 import { idOfRef, refOf, titleOf } from "../../../../api/rules/references/objects.ts";
 import { textsAt, valuesAt } from "../../../../api/rules/references/references.ts";
 import { type Condition, conditionOf } from "../health.ts";
+import { isRecent } from "../settling.ts";
 import { type Context, markFault } from "./context.ts";
 import { type Arrow, type Box, connect, type Finding, mark, problemsAt } from "./diagram.ts";
 import { INGRESS_CLASS, objectsOf } from "./snapshot.ts";
@@ -110,6 +111,10 @@ function addWithReferences(context: Context, object: KubeObject): Box {
   return box;
 }
 
+/** A controller needs a moment to write the first status. */
+const isNew = ({ snapshot }: Context, { metadata }: KubeObject): boolean =>
+  isRecent(metadata.creationTimestamp, snapshot.now);
+
 function whyUnserved({ snapshot }: Context, ingress: networking.Ingress): Finding {
   const classes = objectsOf<networking.IngressClass>(snapshot, INGRESS_CLASS);
   if (!snapshot.objects.has(INGRESS_CLASS) || ingressFilter(classes)(ingress))
@@ -127,10 +132,12 @@ export function addIngress(context: Context, ingress: networking.Ingress): void 
   const box = addWithReferences(context, ingress);
   // A controller can serve a class that has no IngressClass, so the address decides.
   if (ingress.status?.loadBalancer?.ingress?.length) return;
+  const problem = whyUnserved(context, ingress);
+  if (problem.label === "No address" && isNew(context, ingress)) return;
   const name = classNameOf(ingress);
   const target = name && { group: "networking.k8s.io", kind: "IngressClass", name };
   const place = target ? connect(box, context.targetBox({ target, need: "function" })) : box;
-  mark(place, whyUnserved(context, ingress));
+  mark(place, problem);
 }
 
 const conditionProblem = (what: string, { type, reason = type, message }: Condition): Finding => ({
@@ -142,7 +149,8 @@ const conditionProblem = (what: string, { type, reason = type, message }: Condit
 export function addGateway(context: Context, gateway: KubeObject): void {
   const box = addWithReferences(context, gateway);
   const failed =
-    conditionOf(gateway, "Programmed", "False") ?? conditionOf(gateway, "Programmed", "Unknown");
+    conditionOf(gateway, "Programmed", "False") ??
+    (isNew(context, gateway) ? undefined : conditionOf(gateway, "Programmed", "Unknown"));
   const ofListener = valuesAt(gateway, "status.listeners.conditions")
     .map(({ value }) => value as Condition)
     .find(
@@ -178,7 +186,8 @@ export function addRoute(context: Context, route: KubeObject): void {
     const refusal = accepted.find(({ status }) => status === "False");
     const message = `${titleOf(target)} has not accepted the route`;
     if (refusal) mark(arrow, conditionProblem(message, refusal));
-    else if (accepted.length === 0) mark(arrow, { tone: "busy", label: "Not served", message });
+    else if (accepted.length === 0 && !isNew(context, route))
+      mark(arrow, { tone: "busy", label: "Not served", message });
   }
   const backends = [...box.arrows.values()].filter(({ carriesTraffic }) => carriesTraffic);
   const unresolved = statuses

@@ -60,7 +60,9 @@ function portProblems(
     const isCertain =
       fault.type === "port" ||
       (seen.length > 0 && routesTo(context, service, port).length > 0) ||
-      (failure?.portName === portName && failure.message.includes("connection refused"));
+      (failure?.portName === portName &&
+        failure.message.includes("connection refused") &&
+        !hasPassed(failure, observed));
     const isLikely =
       routesTo(context, service, port).length > 0
         ? !selection.objects.flatMap(argumentsOf).includes(String(port.targetPort))
@@ -70,6 +72,15 @@ function portProblems(
     const cause = `${keyOf(service)} ${fault.field}`;
     return [{ tone: isCertain ? "bad" : "busy", label: "Wrong port", message, cause, portName }];
   });
+}
+
+/** Whether a connection was refused by a server that listens now, or that was only starting. */
+function hasPassed(failure: TrafficProblem, observed: readonly ObservedPort[]): boolean {
+  if (!failure.message.includes("connection refused")) return false;
+  const seen = observed.find(
+    ({ pod, portName }) => pod === failure.pod && portName === failure.portName,
+  );
+  return seen ? seen.isOpen : failure.isEarly === true;
 }
 
 function addAbsentPods(context: Context, box: Box, { source, selector }: Selection): void {
@@ -89,8 +100,8 @@ function addSelection(context: Context, box: Box, selection: Selection): void {
       arrows.set(workload, connect(box, diagram.box(workload.ref), { carriesTraffic: true }));
   if (arrows.size === 0) return addAbsentPods(context, box, selection);
 
-  const failure = proxyProblem(context, service);
   const observed = observedPorts(context, service);
+  const failure = proxyProblem(context, service);
   const wrongPorts = portProblems(context, selection, failure, observed);
   const unexplained = listenerProblems(context, service, observed).filter(
     ({ portName }) => !wrongPorts.some((each) => each.portName === portName),
@@ -105,12 +116,15 @@ function addSelection(context: Context, box: Box, selection: Selection): void {
   );
   const problems = [
     ...ofPorts,
-    ...(failure && !isExplained ? [failure] : []),
+    ...(failure && !isExplained && !hasPassed(failure, observed) ? [failure] : []),
     ...policyProblems(context, service),
   ];
   const isIdle =
     snapshot.objects.has("/Pod") &&
-    [...arrows].every(([{ pods }, { to }]) => !pods.some(isActive) && problemsAt(to).length === 0);
+    [...arrows].every(
+      ([{ pods }, { to }]) =>
+        !pods.some(isActive) && problemsAt(to).length === 0 && !to.health?.isInProgress,
+    );
   for (const [workload, arrow] of arrows) {
     if (isIdle)
       mark(arrow, noEndpoints(context, service, `${titleOf(workload.ref)} has no replicas`));

@@ -11,9 +11,10 @@ import {
   needsAttention,
   podHealth,
 } from "../health.ts";
+import { isRecent, latestOf } from "../settling.ts";
 import { addClaims, claimBox, schedulingFailureOf, waitsForVolume } from "./claims.ts";
 import { type Context, markFault } from "./context.ts";
-import { type Box, connect, type Finding, mark } from "./diagram.ts";
+import { type Box, connect, type Finding, mark, problemsAt, soften } from "./diagram.ts";
 import { templatesOf, type Workload } from "./owners.ts";
 import { podProblem } from "./pods.ts";
 import { workloadKinds } from "./snapshot.ts";
@@ -94,6 +95,26 @@ function podProblems(context: Context, box: Box, pods: readonly core.Pod[]): Fin
   return [...byStage.values()];
 }
 
+interface Scalable extends KubeObject {
+  spec: { minReadySeconds?: number };
+  status?: { observedGeneration?: number };
+}
+
+/** Whether a controller is still working on a recent change, so its counts are not final. */
+function isConverging(object: KubeObject, pods: readonly core.Pod[], now: number): boolean {
+  const { metadata, spec, status } = object as Scalable;
+  const lastChange = latestOf([
+    metadata.creationTimestamp,
+    ...(metadata.managedFields ?? []).map(({ time }) => time),
+    ...pods.map((pod) => conditionOf(pod, "Ready")?.lastTransitionTime),
+  ]);
+  return (
+    (status?.observedGeneration ?? Number.POSITIVE_INFINITY) < (metadata.generation ?? 0) ||
+    isRecent(lastChange, now, spec.minReadySeconds) ||
+    pods.some((pod) => podHealth(pod, now).isInProgress)
+  );
+}
+
 /** What the controller reports, such as a quota that refuses its pods. */
 function controllerProblem(
   context: Context,
@@ -102,10 +123,18 @@ function controllerProblem(
 ): Finding | undefined {
   const health = workloadHealth(object, context.snapshot.now);
   if (!health || object.kind === "CronJob") return undefined;
-  const refusal = context.eventsOf(object).find(({ reason }) => reason === "FailedCreate");
+  const lastCreation = latestOf(pods.map(({ metadata }) => metadata.creationTimestamp));
+  const refusal = context
+    .eventsOf(object)
+    .find(
+      ({ reason, lastTimestamp = "" }) =>
+        reason === "FailedCreate" && lastTimestamp >= lastCreation,
+    );
   const isStuckJob = health.label === "Running" && refusal && pods.length === 0;
   if (!needsAttention(health) && !isStuckJob) return undefined;
   const reason = health.detail ?? refusal?.message;
+  const isReported = refusal || object.kind === "Job" || (health.tone === "bad" && health.detail);
+  if (!isReported && isConverging(object, pods, context.snapshot.now)) return undefined;
   return {
     tone: reason && health.tone !== "busy" ? "bad" : "busy",
     label: isStuckJob ? "FailedCreate" : health.label,
@@ -149,4 +178,16 @@ export function addWorkload(context: Context, workload: Workload): void {
     current.some((pod) => needsAttention(podHealth(pod, snapshot.now)));
   const problem = controller && !isExplained && controllerProblem(context, controller, pods);
   if (problem) mark(place, problem);
+
+  const isServing = pods.some(
+    (pod) => !pod.metadata.deletionTimestamp && conditionOf(pod, "Ready"),
+  );
+  // Services send requests only to the ready pods, such as those of the last revision.
+  if (isServing) for (const each of [place, ...box.arrows.values()]) soften(each);
+  const { health } = box;
+  const isUnmarked = problemsAt(box).length === 0 && object?.kind !== "CronJob";
+  if (health && needsAttention(health) && isUnmarked) {
+    const label = health.tone === "bad" ? "Starting" : health.label;
+    box.health = { label, tone: "busy", isInProgress: true };
+  }
 }
