@@ -43,20 +43,15 @@ function describeExit(
   return `exited with code ${exitCode}${meaning ? ` (${meaning})` : ""}`;
 }
 
-const sandboxConditionOf = ({ status }: core.Pod): core.PodCondition | undefined =>
-  status?.conditions?.find(({ type }) => type === "PodReadyToStartContainers");
-
-const lacksSandbox = (pod: core.Pod): boolean =>
-  isActive(pod) && sandboxConditionOf(pod)?.status === "False";
-
 /**
- * Whether an earlier instance of a container ended because its pod lost the sandbox, as all do when
- * their node restarts. That says nothing about the container.
+ * Whether a container ended because its pod lost the sandbox, as all do when their node restarts.
+ * That says nothing about the container, if the kubelet starts it again.
  */
 export function endedWithSandbox(pod: core.Pod, exit: core.ContainerStateTerminated): boolean {
-  const { status, lastTransitionTime = "" } = sandboxConditionOf(pod) ?? {};
-  const finishedAt = exit.finishedAt ?? lastTransitionTime;
-  return lacksSandbox(pod) || (status === "True" && finishedAt < lastTransitionTime);
+  const sandbox = pod.status?.conditions?.find(({ type }) => type === "PodReadyToStartContainers");
+  if (!sandbox || !isActive(pod) || pod.spec.restartPolicy === "Never") return false;
+  const { status, lastTransitionTime = "" } = sandbox;
+  return status === "False" || (exit.finishedAt ?? lastTransitionTime) < lastTransitionTime;
 }
 
 function failureOf(
@@ -72,7 +67,7 @@ function failureOf(
   const nonEmpty = (...messages: (string | undefined)[]) =>
     messages.filter((message): message is string => Boolean(message));
   if (terminated)
-    return terminated.exitCode === 0 || lacksSandbox(pod)
+    return terminated.exitCode === 0 || endedWithSandbox(pod, terminated)
       ? undefined
       : {
           description: describeExit(terminated, container),

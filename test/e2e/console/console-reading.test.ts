@@ -178,13 +178,14 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
     await user.navigate("#/applications?namespace=team");
     await page.waitForText("1 Running");
     const marks = await recordMarks(page);
+    const oldPod = await kubectl("get pods -n team -o jsonpath={.items[0].metadata.name}");
     await kubectl("rollout restart -n team deployment/web");
     const failures: number[] = [];
     await until("the end of the rollout", async () => {
       const status = await statusOf("web", port);
-      const pods = await kubectl("get pods -n team -o jsonpath={..metadata.annotations}|{..uid}");
+      const pods = await kubectl("get pods -n team -o jsonpath={.items[*].metadata.name}");
       if (status !== 200) failures.push(status);
-      return /restartedAt.*\|\S+ \S+$/.test(pods);
+      return !pods.includes(oldPod);
     });
     expect(failures).toEqual([]);
     expect(await kubectl("get events -n team")).toContain("Readiness probe failed");

@@ -26,6 +26,7 @@ import type { ApiError } from "./api.ts";
 import type { Listing, Source } from "./listing.ts";
 import { list } from "./objects.ts";
 import { callCluster } from "./rpc.ts";
+import type { SocketReader } from "./sockets.ts";
 
 const wholeKinds: readonly string[] = [
   "/Pod",
@@ -75,7 +76,7 @@ export interface Diagnosis {
   /** Why network policies could not be evaluated. */
   readonly policyProblem?: ApiError | undefined;
   /** The user may not ask nodes on which ports their pods listen. */
-  readonly lacksSockets?: boolean;
+  readonly lacksSockets: boolean;
 }
 
 /** The keys of ConfigMaps and Secrets, by the object's ID. The values are not kept. */
@@ -139,7 +140,7 @@ export async function diagnoseListings(
   namespace: string,
   cache: KeyCache,
   signal: AbortSignal,
-  sockets: Snapshot["sockets"],
+  reader: SocketReader,
 ): Promise<Diagnosis> {
   const known = listings.filter(({ problem }) => !problem);
   const objects = new Map<string, KubeObject[]>();
@@ -170,8 +171,14 @@ export async function diagnoseListings(
     objects,
     events,
     blockedPorts: ports,
-    sockets,
+    sockets: reader.socketsOf(objectsOf({ objects }, "/Pod")),
     now: backend.now(),
   };
-  return { listings, snapshot, diagram: diagnose(snapshot), policyProblem: problem };
+  return {
+    listings,
+    snapshot,
+    diagram: diagnose(snapshot),
+    policyProblem: problem,
+    lacksSockets: reader.isForbidden,
+  };
 }

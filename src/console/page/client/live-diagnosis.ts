@@ -23,14 +23,8 @@ async function follow(
   const reader = new SocketReader();
   let changed = Promise.withResolvers<void>();
   const update = async (): Promise<void> => {
-    const diagnosis = await diagnoseListings(
-      [...listings],
-      namespace,
-      keys,
-      signal,
-      reader.sockets,
-    );
-    if (!signal.aborted) show({ ...diagnosis, lacksSockets: reader.isForbidden });
+    const diagnosis = await diagnoseListings([...listings], namespace, keys, signal, reader);
+    if (!signal.aborted) show(diagnosis);
     void reader.refresh(diagnosis.snapshot, signal).then((isNew) => isNew && changed.resolve());
   };
   await update();

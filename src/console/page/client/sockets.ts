@@ -5,6 +5,7 @@ import type { PodSockets } from "../../../api/rules/listening-sockets.ts";
 import { isSimulatedPod } from "../../../api/rules/simulated.ts";
 import { ENDPOINT_SLICE, objectsOf, type Snapshot } from "../model/applications/snapshot.ts";
 import { readyEndpoints } from "../model/endpoints.ts";
+import { startOfContainers } from "../model/settling.ts";
 import { type ApiError, request } from "./api.ts";
 
 /** Milliseconds. */
@@ -31,29 +32,44 @@ function servingPods(snapshot: Snapshot): core.Pod[] {
 
 /** Reads in the background, so that a slow node does not delay the diagram. */
 export class SocketReader {
-  sockets: PodSockets = {};
+  #sockets: PodSockets = {};
+  /** When the containers that were read had started, by their pod's UID. */
+  #starts = new Map<string | undefined, string>();
   /** The nodes that this user may not ask, or whose kubelet has no such endpoint. */
   readonly #refusing = new Set<string>();
   /** Whether the user lacks the permission for a node. */
   isForbidden = false;
   #nextReadAt = 0;
 
-  /** Resolves with whether `sockets` or `isForbidden` has changed. */
+  /** Leaves out the pods whose containers were replaced since they were read. */
+  socketsOf(pods: readonly core.Pod[]): PodSockets {
+    return Object.fromEntries(
+      pods.flatMap((pod) => {
+        const { uid = "" } = pod.metadata;
+        const sockets = this.#sockets[uid];
+        return sockets && this.#starts.get(uid) === startOfContainers(pod) ? [[uid, sockets]] : [];
+      }),
+    );
+  }
+
+  /** Resolves with whether anything has changed. */
   async refresh(snapshot: Snapshot, signal: AbortSignal): Promise<boolean> {
     if (performance.now() < this.#nextReadAt) return false;
     this.#nextReadAt = Number.POSITIVE_INFINITY;
-    const before = JSON.stringify([this.sockets, this.isForbidden]);
+    const before = this.#state();
     const pods = servingPods(snapshot);
     const nodes = [...new Set(pods.map(({ spec }) => spec.nodeName!))].slice(0, MAX_NODES);
     const answers = await Promise.all(
       nodes.map((node) => this.#read(node, snapshot.namespace, signal)),
     );
     this.#nextReadAt = performance.now() + PERIOD;
-    const uids = new Set(pods.map(({ metadata }) => metadata.uid));
-    this.sockets = Object.fromEntries(
-      answers.flatMap(Object.entries).filter(([uid]) => uids.has(uid)),
-    );
-    return JSON.stringify([this.sockets, this.isForbidden]) !== before;
+    this.#starts = new Map(pods.map((pod) => [pod.metadata.uid, startOfContainers(pod)]));
+    this.#sockets = Object.assign({}, ...answers);
+    return this.#state() !== before;
+  }
+
+  #state(): string {
+    return JSON.stringify([this.#sockets, [...this.#starts], this.isForbidden]);
   }
 
   async #read(node: string, namespace: string, signal: AbortSignal): Promise<PodSockets> {

@@ -289,6 +289,42 @@ test("the proxy's failure counts until it recovers, expires or loses its endpoin
   expect(count(failure(81, 990))).toBe(0);
 });
 
+test.each([
+  ["the pod was starting", 970, undefined, []],
+  ["the container was replaced since", 995, undefined, []],
+  ["the pod listens now", 100, 80, []],
+  ["nothing explains it", 100, undefined, ["Unreachable"]],
+  ["the pod still does not listen", 970, 81, ["Not listening"]],
+])("the marks of a refused request, if %s", (_, startedAt, port, labels) => {
+  const status = podStatus({ ...runningSince(startedAt), ready: true }, { Ready: ["True", 1] });
+  const endpoints = [{ addresses: ["10.0.0.1"], targetRef: { name: "a-0" } }];
+  const snapshot = snapshotOf([
+    ...app("a", podSpec(), status, 1).slice(1),
+    object("networking.k8s.io/v1", "Ingress", "a", {
+      spec: { defaultBackend: { service: { name: "a", port: { number: 80 } } } },
+      status: { loadBalancer: { ingress: [{}] } },
+    }),
+    object(
+      "discovery.k8s.io/v1",
+      "EndpointSlice",
+      "a",
+      { ports: [{ port: 80 }], endpoints },
+      { labels: { "kubernetes.io/service-name": "a" } },
+    ),
+  ]);
+  const failure = {
+    involvedObject: { uid: "Ingress a" },
+    reason: "BackendUnreachable",
+    message: "Failed to reach Service shop/a at 10.0.0.1:80: connection refused",
+    lastTimestamp: at(980),
+  } as core.Event;
+  const sockets: Snapshot["sockets"] = port
+    ? { "Pod a-0": [{ protocol: "TCP" as const, address: "::", port }] }
+    : {};
+  const causes = causesOf(diagnose({ ...snapshot, events: [failure], sockets }));
+  expect(causes.map(({ label }) => label)).toEqual(labels);
+});
+
 test("a backend without weight is only a warning, unless its rule has no other", () => {
   const failuresWith = (weight: number): string[] => {
     const backendRefs = [

@@ -11,17 +11,24 @@ import { isManagedByGateway } from "../../../../api/rules/ingress-classes.ts";
 import { groupKindOf } from "../../../../api/rules/references/objects.ts";
 import { type Reference, valuesAt } from "../../../../api/rules/references/references.ts";
 import { readyEndpoints } from "../endpoints.ts";
+import { isRecent, startOfContainers } from "../settling.ts";
 import { type Context, keyOf } from "./context.ts";
 import type { Finding } from "./diagram.ts";
 import { INGRESS, routeKinds } from "./snapshot.ts";
 
 /** Milliseconds. While a failure lasts, its Event is renewed at least every five minutes. */
 const FAILURE_LIFETIME = 400_000;
+/** Milliseconds after which a failure that was not renewed no longer shows that requests fail. */
+const FAILURE_CERTAINTY = 90_000;
+/** Milliseconds in which the endpoints catch up with a pod that has just stopped. */
+const ENDPOINT_DELAY = 4000;
 
 export interface TrafficProblem extends Finding {
   readonly pod?: KubeObject | undefined;
   /** Of the Service. */
   readonly portName?: string | undefined;
+  /** The proxy met this failure while the pod was starting. */
+  readonly isEarly?: boolean;
 }
 
 /** Such a backend of a route gets no requests, like the idle half of a blue-green deployment. */
@@ -97,22 +104,26 @@ export function proxyProblem(context: Context, service: core.Service): TrafficPr
   const reports = [...new Set(routesTo(context, service))]
     .flatMap((route) => context.eventsOf(route))
     .filter(({ reason }) => reason === BACKEND_UNREACHABLE || reason === BACKEND_REACHABLE)
-    .map(({ message = "", lastTimestamp }) => ({
+    .map(({ message = "", firstTimestamp, lastTimestamp }) => ({
       ...parseBackendReport(message),
+      firstAt: Date.parse(firstTimestamp ?? ""),
       at: Date.parse(lastTimestamp ?? ""),
     }))
     .filter((report) => report.service === keyOf(service));
   const recoveries = reports.filter(({ cause }) => cause === undefined).map(({ at }) => at);
-  const since = Math.max(context.snapshot.now - FAILURE_LIFETIME, ...recoveries);
-  for (const { address, cause, at } of reports) {
+  const { now } = context.snapshot;
+  const since = Math.max(now - FAILURE_LIFETIME, ...recoveries);
+  for (const { address, cause, firstAt, at } of reports) {
     const endpoint = address && cause && at > since && endpointAt(context, service, address);
-    if (!endpoint) continue;
-    // A new pod can get the address of the one that failed.
-    if (Date.parse(endpoint.pod?.metadata.creationTimestamp ?? "") > at) continue;
+    if (!endpoint || now - firstAt < ENDPOINT_DELAY) continue;
+    // A new container can have the address of the one that failed.
+    const startedAt = endpoint.pod && startOfContainers(endpoint.pod as core.Pod);
+    if (Date.parse(startedAt ?? "") > at) continue;
     // A policy drops packets. Its own mark goes when it is repaired, and this one would stay.
     if (endpoint.pod && isConnectTimeout(cause)) continue;
     const message = `The Ingress proxy's last request to ${address} failed: ${cause}`;
-    return { ...endpoint, tone: "bad", label: "Unreachable", message };
+    const tone = now - at < FAILURE_CERTAINTY ? "bad" : "busy";
+    return { ...endpoint, tone, label: "Unreachable", message, isEarly: isRecent(startedAt, at) };
   }
   return undefined;
 }
