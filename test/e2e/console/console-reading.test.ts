@@ -179,7 +179,15 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
     await page.waitForText("1 Running");
     const marks = await recordMarks(page);
     const oldPod = await kubectl("get pods -n team -o jsonpath={.items[0].metadata.name}");
-    await kubectl("rollout restart -n team deployment/web");
+    await kubectl("apply -f -", slowApp("web", { namespace: "team", isHeld: true }));
+    const newPod = await until("a failed probe of the new pod", async () => {
+      const flags = "--field-selector=reason=Unhealthy -o jsonpath={..involvedObject.name}";
+      return (await kubectl(`get events -n team ${flags}`))
+        .split(" ")
+        .find((name) => name !== oldPod);
+    });
+    await page.until("/1 (Starting|Not ready)/.test(document.body.innerText)");
+    await kubectl(`exec -n team ${newPod} -- busybox touch /tmp/go`);
     const failures: number[] = [];
     await until("the end of the rollout", async () => {
       const status = await statusOf("web", port);
@@ -188,14 +196,12 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
       return !pods.includes(oldPod);
     });
     expect(failures).toEqual([]);
-    expect(await kubectl("get events -n team")).toContain("Readiness probe failed");
     expect(await marks()).toEqual([]);
   });
 
   test("a request before the server listens leaves no mark", async () => {
     await user.navigate("#/applications?namespace=default&filter=early");
-    const app = slowApp("early", { isProbed: false });
-    await kubectl("apply -f -", app.replace("sleep 2", "until [ -e /tmp/go ]; do sleep 0.2; done"));
+    await kubectl("apply -f -", slowApp("early", { isProbed: false, isHeld: true }));
     await eventually(async () => expect(await statusOf("early", port)).toBe(502));
     await page.waitForText("last request to");
     await kubectl("exec deployment/early -- busybox touch /tmp/go");

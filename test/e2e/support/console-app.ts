@@ -5,9 +5,12 @@ import { BOX } from "./images.ts";
 
 /**
  * A Deployment, a Service and an Ingress for NAME.localhost. The server needs two seconds to listen,
- * and ignores SIGTERM, so it ends with code 137.
+ * and a held one also waits for the file /tmp/go. It ignores SIGTERM, so it ends with code 137.
  */
-export const slowApp = (name: string, { isProbed = true, namespace = "default" } = {}): string => `
+export const slowApp = (
+  name: string,
+  { isProbed = true, isHeld = false, namespace = "default" } = {},
+): string => `
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: ${name}, namespace: ${namespace}}
@@ -20,7 +23,15 @@ spec:
       containers:
         - name: server
           image: ${BOX}
-          command: [sh, -c, "echo ok >/tmp/index.html; sleep 2; busybox httpd -f -p 8080 -h /tmp"]
+          command:
+            - sh
+            - -c
+            - |
+              echo ok >/tmp/index.html
+              sleep 2
+              until [ -z "$HOLD" -o -e /tmp/go ]; do sleep 0.2; done
+              busybox httpd -f -p 8080 -h /tmp
+          env: [{name: HOLD, value: "${isHeld ? "1" : ""}"}]
           readinessProbe: ${isProbed ? "{httpGet: {port: 8080}, periodSeconds: 1}" : "null"}
 ---
 apiVersion: v1
