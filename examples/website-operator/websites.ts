@@ -2,19 +2,40 @@
 // them, and a Service exposes them.
 import {
   builtin,
-  type Condition,
-  collection,
-  type KubeObject,
+  customResource,
+  type ObjectOf,
   type Operator,
   statusCondition,
 } from "kubun/client";
+import * as z from "zod";
 
-interface Website extends KubeObject {
-  spec: { replicas: number; pages: Record<string, string> };
-  status?: { readyReplicas?: number; address?: string; conditions?: Condition[] };
-}
+export const websites = customResource({
+  group: "example.com",
+  version: "v1",
+  kind: "Website",
+  plural: "websites",
+  shortNames: ["site"],
+  spec: z.object({
+    replicas: z.int32().min(0).default(1),
+    pages: z.record(z.string(), z.string().max(100_000)).meta({
+      description: "The text of each page by its path.",
+      minProperties: 1,
+      maxProperties: 100,
+      "x-kubernetes-validations": [
+        { rule: "self.all(path, path.startsWith('/'))", message: "a page's path begins with /" },
+      ],
+    }),
+  }),
+  status: z.object({ readyReplicas: z.int32().optional(), address: z.string().optional() }),
+  scale: { specReplicasPath: ".spec.replicas", statusReplicasPath: ".status.readyReplicas" },
+  additionalPrinterColumns: [
+    { name: "Ready", type: "integer", jsonPath: ".status.readyReplicas" },
+    { name: "Address", type: "string", jsonPath: ".status.address" },
+    { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },
+  ],
+});
+type Website = ObjectOf<typeof websites>;
 
-export const websites = collection<Website>("example.com", "v1", "websites", "Website");
 const configMaps = builtin("v1/ConfigMap");
 const deployments = builtin("apps/v1/Deployment");
 const services = builtin("v1/Service");

@@ -68,6 +68,7 @@ export class CertificateKeeper implements AsyncDisposable {
   readonly #secret: Informer<Secret> | undefined;
   readonly #callers = new Map<Informer<Caller>, Collection>();
   #isServing = false;
+  #isSettled = false;
   #problem: string | undefined = "the webhooks have no certificate yet";
 
   constructor(client: Client, options: KeeperOptions) {
@@ -76,7 +77,8 @@ export class CertificateKeeper implements AsyncDisposable {
     this.#client = client;
     this.#options = options;
     this.#informers = new InformerFactory(client.transport, { clock, log });
-    this.#queue = new WorkQueue("certificate", () => this.#sync(), { clock, log });
+    const isIdle = (): boolean => this.#isSettled;
+    this.#queue = new WorkQueue("certificate", () => this.#sync(), { clock, log, isIdle });
     if (!options.directory)
       this.#secret = this.#watch(secrets, serviceNameOf(options), options.namespace);
     this.#informers.start();
@@ -122,7 +124,9 @@ export class CertificateKeeper implements AsyncDisposable {
       if (![...this.#callers.keys()].every(({ hasSynced }) => hasSynced)) return;
       await serve(pair);
       this.#problem = undefined;
+      this.#isSettled = true;
     } catch (error) {
+      this.#isSettled = false;
       if (this.#problem && !isStaleWrite(error)) this.#problem = (error as Error).message;
       // The queue's own backoff grows to many minutes.
       this.#queue.addAfter(serviceNameOf(this.#options), CHECK_PERIOD);

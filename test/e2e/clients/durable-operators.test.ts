@@ -6,9 +6,18 @@
 // @needs time
 // @reads src/library/durable- examples/website-operator/
 import { afterAll, beforeAll, test } from "bun:test";
-import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { websites } from "../../../examples/website-operator/websites.ts";
 import { testPki } from "../../../src/testing/certificates.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
@@ -69,9 +78,7 @@ const untilStored = (key: string) =>
 const untilAsleep = () => until("no alarm", async () => (await call()).alarm === null);
 
 async function createWebsite(name: string): Promise<void> {
-  await until("workerd", () =>
-    call(readFileSync(join(example, "chart/crds/websites.yaml"), "utf8")),
-  );
+  await until("workerd", () => call(JSON.stringify(websites.crd)));
   await call(
     `{apiVersion: example.com/v1, kind: Website, metadata: {name: ${name}}, spec: {pages: {/: Hello}}}`,
   );
@@ -81,6 +88,7 @@ async function createWebsite(name: string): Promise<void> {
 beforeAll(async () => {
   await installWebPackage(dir, "workerd");
   cpSync(join(example, "websites.ts"), join(dir, "websites.ts"));
+  symlinkSync(join(root, "node_modules/zod"), join(dir, "node_modules/zod"));
   writeFileSync(join(dir, "worker.ts"), WORKER);
   const flags = [
     "--conditions=workerd",

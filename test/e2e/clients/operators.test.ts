@@ -1,13 +1,14 @@
 // The operators in examples/, installed as their users do.
 //
 // @long
-// @reads examples/ docs/operators.md src/client/operator/
+// @reads examples/ src/client/operator/
 // @peers helm
 // @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { Client, portForward, waitFor } from "../../../src/client/mod.ts";
+import { EARLIER_GUIDE } from "../../../src/testing/guide-files.ts";
 import { eventually } from "../../../src/testing/until.ts";
 import { ok, TestCluster, until } from "../support/cluster.ts";
 import { greet, saveGuideProject } from "../support/guide-operator.ts";
@@ -23,27 +24,32 @@ const helm = (...args: string[]) => ok([helmBinary(), ...args], { env: cluster.e
 const field = (what: string[], path: string) =>
   cluster.kubectl(["get", ...what, "-o", `jsonpath={${path}}`]);
 
-test("an operator on kubun/client is built into an image, installed by Helm, and serves its objects", async () => {
-  const example = join(cluster.dir, "website-operator");
-  cpSync(join(root, "examples/website-operator"), example, { recursive: true });
+/** Builds an example's image, and applies its manifests. */
+async function deploy(name: string): Promise<string> {
+  const source = join(root, "examples", name);
+  const example = join(cluster.dir, name);
+  cpSync(source, example, { recursive: true });
   // Where the example lies, the package is found as in a project that has installed it.
-  await ok([
-    process.execPath,
-    "build",
-    join(root, "examples/website-operator/operator.ts"),
-    "--target=bun",
-    `--outfile=${example}/dist/operator.js`,
-  ]);
+  const bun = (...args: string[]) => ok([process.execPath, ...args], { cwd: source });
+  await bun("build", "operator.ts", "--target=bun", `--outfile=${example}/dist/operator.js`);
   const built = await cluster.kubun([
     "image",
     "build",
     example,
     "-t",
-    "website-operator:1",
+    `${name}:1`,
     `--data-dir=${cluster.dataDir}`,
   ]);
   expect(built.stderr).toBe("");
-  await helm("install", "websites", join(example, "chart"), "--wait", "--timeout=100s");
+  await cluster.kubectl(["apply", "--server-side", "-f", "-"], {
+    stdin: await bun("manifests.ts"),
+  });
+  await cluster.kubectl(["rollout", "status", `deployment/${name}`, "--timeout=100s"]);
+  return example;
+}
+
+test("the website operator is built into an image, installed, and serves its objects", async () => {
+  const example = await deploy("website-operator");
   await cluster.kubectl(["apply", "-f", join(example, "website.yaml")]);
   const address = await until(
     "the website",
@@ -84,7 +90,7 @@ test("an operator on kubun/client is built into an image, installed by Helm, and
   );
 });
 
-test("the guide's operator runs in 128 MiB beside 100 MB of Secrets, with the guide's RBAC rules", async () => {
+test("an earlier guide's operator runs in 128 MiB beside 100 MB of Secrets, with its RBAC rules", async () => {
   using admin = await Client.connect("test", {
     kubeconfig: join(cluster.dataDir, "admin.kubeconfig"),
   });
@@ -96,7 +102,7 @@ test("the guide's operator runs in 128 MiB beside 100 MB of Secrets, with the gu
       .in("v1/Secret", "kube-public")
       .create({ metadata: { name: `s${i}`, annotations }, stringData: { key } });
   }
-  const project = saveGuideProject(cluster.dir);
+  const project = saveGuideProject(cluster.dir, EARLIER_GUIDE);
   await ok([process.execPath, "build", "main.ts", "--target=bun", "--outfile=dist/main.js"], {
     cwd: project,
   });
@@ -130,8 +136,28 @@ test("the guide's operator runs in 128 MiB beside 100 MB of Secrets, with the gu
   expect(log).not.toContain("forbidden");
 });
 
+test("the teams operator converts and defaults in its pod", async () => {
+  await deploy("teams");
+  const stdin = "{apiVersion: example.com/v1, kind: Team, metadata: {name: red}}";
+  // The webhooks get their endpoint a moment after the pod is Ready.
+  await eventually(() => cluster.kubectl(["apply", "-f", "-"], { stdin }));
+  await until(
+    "its namespace",
+    async () => (await field(["team", "red"], ".status.namespace")) === "team-red",
+  );
+  expect(await field(["teams.v1alpha1.example.com", "red"], ".spec.owner")).not.toBe("nobody");
+  const manifests = await ok([process.execPath, join(root, "examples/teams/manifests.ts")]);
+  await cluster.kubectl(["delete", "-f", "-"], { stdin: manifests });
+});
+
 test("a chart with definitions, webhooks and a controller gives teams their namespaces", async () => {
-  await helm("install", "teams", join(root, "examples/teams"), "--wait", "--timeout=100s");
+  await helm(
+    "install",
+    "teams",
+    join(root, "test/e2e/testdata/teams-chart"),
+    "--wait",
+    "--timeout=100s",
+  );
   const old = {
     apiVersion: "example.com/v1alpha1",
     kind: "Team",

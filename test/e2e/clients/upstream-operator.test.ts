@@ -1,13 +1,14 @@
-// The client and the guide's operator on upstream's API server, with a credential plugin.
+// The client and an earlier guide's operator on upstream's API server, with a credential plugin.
 //
 // @long
 // @peers upstream
-// @reads src/client/ docs/operators.md
+// @reads src/client/
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
 import { applyManifests, Client, exec, portForward, waitFor } from "../../../src/client/mod.ts";
+import { EARLIER_GUIDE } from "../../../src/testing/guide-files.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { ok, until } from "../support/cluster.ts";
@@ -30,7 +31,7 @@ async function pluginKubeconfig(cluster: ComponentCluster): Promise<object> {
 }
 
 test.skipIf(lacks(upstreamProgram("kube-apiserver")))(
-  "the guide's operator, exec and portForward work on upstream's API server",
+  "an earlier guide's operator, exec and portForward work on upstream's API server",
   async () => {
     await using cluster = await ComponentCluster.start({
       store: "kubun",
@@ -40,7 +41,7 @@ test.skipIf(lacks(upstreamProgram("kube-apiserver")))(
       "kubelet-preferred-address-types": "InternalIP",
     });
     using admin = await Client.connect("test", { kubeconfig: cluster.kubeconfig });
-    const cwd = saveGuideProject(dirname(cluster.kubeconfig));
+    const cwd = saveGuideProject(dirname(cluster.kubeconfig), EARLIER_GUIDE);
     await applyManifests(admin, await ok([process.execPath, "crd.ts"], { cwd }));
     await applyManifests(admin, readFileSync(join(cwd, "rbac.yaml"), "utf8"));
     const env = { ...process.env, KUBECONFIG: join(cwd, "kubeconfig") };

@@ -112,7 +112,7 @@ async function useCluster(): Promise<string> {
   await expectReady();
   expect((await fetch(`${server}/version`, { tls: { ca: pki.ca } })).status).toBe(401);
   expect(await installChart("install")).toContain("STATUS: deployed");
-  await kubectl("apply", "-f", "examples/hello", "-f", "examples/website-operator/chart/crds");
+  await kubectl("apply", "-f", "examples/hello", "-f", "test/e2e/testdata/websites-crd.yaml");
   await kubectl("rollout", "status", "deployment/hello");
   await kubectl("apply", "-f", "examples/website-operator/website.yaml");
   expect(await kubectl("get", "pods", "-o", "wide")).toMatch(/demo.* Running .*simulated-\d/);

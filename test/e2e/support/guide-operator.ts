@@ -21,12 +21,12 @@ const greetings = collection<KubeObject & { spec: object }>(
 const patiently = { timeout: 100_000 };
 
 /** Returns the project's directory. */
-export function saveGuideProject(parent: string): string {
+export function saveGuideProject(parent: string, page = "docs/operators.md"): string {
   const project = join(parent, "greeting-operator");
   mkdirSync(join(project, "node_modules"), { recursive: true });
   symlinkSync(root, join(project, "node_modules/kubun"));
   symlinkSync(join(root, "node_modules/zod"), join(project, "node_modules/zod"));
-  saveGuideFiles("docs/operators.md", project);
+  saveGuideFiles(page, project);
   return project;
 }
 

@@ -1,0 +1,3 @@
+FROM kubun.dev/bun
+COPY dist/operator.js /operator.js
+CMD ["/operator.js"]
