@@ -163,11 +163,42 @@ test.each([true, false])(
     expect(spec).toEqual({ replicas: 4, resources });
     expect(metadata.annotations).toBeUndefined();
 
-    const annotations = { "operator.kubun.dev/fields-of-v2": "[null, {" };
+    const annotations = { "operator.kubun.dev/v2.0": "[null, {" };
     await cluster.in(v1).create({ metadata: { name: "b", annotations }, spec: { size: 1 } });
     expect((await cluster.in(v2).get("b")).spec).toEqual({ replicas: 1 });
   },
 );
+
+test("server-side apply works in both versions, although it converts incomplete objects", async () => {
+  const old = customResource({ ...names, version: "v1", spec: z.object({ hosts: z.string() }) });
+  const optional = z.int().optional();
+  const current = customResource({
+    ...names,
+    version: "v2",
+    spec: z.object({ hosts: z.array(z.string()), a: optional, b: optional }),
+    previous: {
+      of: old,
+      up: ({ spec }) => ({ spec: { hosts: spec.hosts.split(",") } }),
+      down: ({ spec }) => ({ spec: { hosts: spec.hosts.join() } }),
+    },
+  });
+  await using cluster = await Cluster.start();
+  await using _ = await deploy(cluster, { of: current, async reconcile() {} });
+  const metadata = { name: "a" };
+  const ann = cluster.client.named("ann");
+  const bob = cluster.client.named("bob");
+  await ann.apply(old, { metadata, spec: { hosts: "x" } });
+  await bob.apply(current, { metadata, spec: { a: 1, b: 2 } });
+  await ann.apply(old, { metadata, spec: { hosts: "x,y" } });
+  expect((await cluster.in(current).get("a")).spec).toEqual({ hosts: ["x", "y"], a: 1, b: 2 });
+  const { spec } = await bob.apply(current, { metadata, spec: { a: 1 } });
+  expect(spec).toEqual({ hosts: ["x", "y"], a: 1 });
+  await ann.apply(current, { metadata, spec: { hosts: ["z"] } });
+  expect((await cluster.in(old).get("a")).spec).toEqual({ hosts: "z" });
+  // No placeholder takes the place of a required field.
+  await ann.apply(old, { metadata, spec: { hosts: "z" } });
+  await expect(ann.apply(current, { metadata, spec: {} })).rejects.toThrow("spec.hosts: Required");
+});
 
 test("three versions convert through each other", async () => {
   const v3 = customResource({

@@ -1,15 +1,17 @@
 // Converts objects between the versions of a `customResource`. What the other version cannot
-// express is kept in an annotation, so that a client of that version does not erase it.
+// express is kept in annotations, so that a client of that version does not erase it.
 
 import { parseJson } from "../../api/codec/exact.ts";
 import { deepEqual, isObject } from "../../api/equal.ts";
 import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
+import { fnv32a } from "../../api/rules/hash.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { type Convert, type Version, versionsOf } from "../custom-resource.ts";
 import type { Webhook } from "../installation.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
+import { commonPart, completed } from "./partial-objects.ts";
 
 type Content = { spec?: unknown; status?: unknown };
 type Resource = KubeObject & Content;
@@ -20,7 +22,8 @@ interface Loss {
   value?: unknown;
 }
 
-const annotationOf = ({ name }: Version): string => `operator.kubun.dev/fields-of-${name}`;
+/** Each field has its own annotation, so that server-side apply can remove one and keep another. */
+const prefixOf = ({ name }: Version): string => `operator.kubun.dev/${name}.`;
 
 /** Drops the fields that the schema lacks, as the API server does with a conversion's result. */
 function pruned(value: unknown, schema: JSONSchemaProps | undefined): unknown {
@@ -39,15 +42,31 @@ function pruned(value: unknown, schema: JSONSchemaProps | undefined): unknown {
   );
 }
 
-function converted(object: Resource, convert: Convert, to: Version): Resource {
+function called(convert: Convert, object: Resource, to: Version): Content {
   const result = convert(editable(object));
   if (!isObject(result?.spec))
     throw new TypeError("up and down must return { spec }, and cannot be async");
   const { conditions } = (object.status ?? {}) as { conditions?: unknown };
   const status = result.status ? { conditions, ...result.status } : object.status;
-  const { status: _, ...rest } = object;
+  return pruned({ spec: result.spec, status }, to.schema) as Content;
+}
+
+function convertedContent(object: Resource, convert: Convert, from: Version, to: Version): Content {
+  const first = completed(object, from.schema, 0) as Resource;
+  if (deepEqual(first, object)) return called(convert, object, to);
+  const second = completed(object, from.schema, 1) as Resource;
+  try {
+    return commonPart(called(convert, first, to), called(convert, second, to)) ?? {};
+  } catch {
+    // The function has refused a placeholder. The fields that both versions have remain.
+    return pruned({ spec: object.spec, status: object.status }, to.schema) as Content;
+  }
+}
+
+function converted(object: Resource, convert: Convert, from: Version, to: Version): Resource {
+  const { spec: _spec, status: _status, ...rest } = object;
   const apiVersion = `${parseApiVersion(object.apiVersion!).group}/${to.name}`;
-  return { ...rest, apiVersion, ...(pruned({ spec: result.spec, status }, to.schema) as Content) };
+  return { ...rest, apiVersion, ...convertedContent(object, convert, from, to) };
 }
 
 function lossesOf(value: unknown, became: unknown, path: string[] = []): Loss[] {
@@ -76,11 +95,12 @@ function succeeds(check: () => boolean): boolean {
   }
 }
 
-function savedLosses(text = "[]"): Loss[] {
-  const isLoss = ({ path }: Loss): boolean =>
-    Array.isArray(path) && (path[0] === "spec" || path[0] === "status");
-  const parsed = (): Loss[] => parseJson(text) as Loss[];
-  return succeeds(() => parsed().every(isLoss)) ? parsed() : [];
+function lossIn(text: string): Loss[] {
+  const isLoss = (): boolean => {
+    const { path } = parseJson(text) as Loss;
+    return Array.isArray(path) && (path[0] === "spec" || path[0] === "status");
+  };
+  return succeeds(isLoss) ? [parseJson(text) as Loss] : [];
 }
 
 function step(
@@ -90,20 +110,22 @@ function step(
   there: Convert,
   back: Convert,
 ): Resource {
-  const { [annotationOf(to)]: saved, ...annotations } = object.metadata.annotations ?? {};
-  let result = converted(object, there, to);
-  const returned = converted(result, back, from);
-  for (const loss of savedLosses(saved)) {
+  const entries = Object.entries(object.metadata.annotations ?? {});
+  const saved = entries.filter(([key]) => key.startsWith(prefixOf(to)));
+  let result = converted(object, there, from, to);
+  const returned = converted(result, back, to, from);
+  for (const loss of saved.flatMap(([, text]) => lossIn(text))) {
     // An edit in the other version wins, so only what that version cannot see is restored.
     const restored = withRestored(result, loss) as Resource;
-    if (succeeds(() => deepEqual(converted(restored, back, from), returned))) result = restored;
+    if (succeeds(() => deepEqual(converted(restored, back, to, from), returned))) result = restored;
   }
-  const losses = [
-    ...lossesOf(object.spec, returned.spec, ["spec"]),
-    ...lossesOf(object.status, returned.status, ["status"]),
-  ];
-  delete annotations[annotationOf(from)];
-  if (losses.length > 0) annotations[annotationOf(from)] = stringifyJson(losses);
+  const annotations = Object.fromEntries(
+    entries.filter(([key]) => !key.startsWith(prefixOf(to)) && !key.startsWith(prefixOf(from))),
+  );
+  for (const part of ["spec", "status"] as const)
+    for (const loss of lossesOf(object[part], returned[part], [part]))
+      annotations[prefixOf(from) + fnv32a(JSON.stringify(loss.path)).toString(16)] =
+        stringifyJson(loss);
   const { annotations: _, ...metadata } = object.metadata;
   const hasAnnotations = Object.keys(annotations).length > 0;
   return { ...result, metadata: hasAnnotations ? { ...metadata, annotations } : metadata };
