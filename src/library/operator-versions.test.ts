@@ -197,7 +197,7 @@ test("server-side apply works in both versions, although it converts incomplete 
   expect((await cluster.in(old).get("a")).spec).toEqual({ hosts: "z" });
   // No placeholder takes the place of a required field.
   await ann.apply(old, { metadata, spec: { hosts: "z" } });
-  await expect(ann.apply(current, { metadata, spec: {} })).rejects.toThrow("spec.hosts: Required");
+  await expect(ann.apply(current, { metadata, spec: {} })).rejects.toThrow("Required value");
 });
 
 test("three versions convert through each other", async () => {

@@ -62,6 +62,7 @@ test("a second operator for the same kind is a standby replica, and says so", as
   await using first = startOperator(cluster.client, builtin("v1/Namespace"));
   await eventually(() => expect(first.count()).toBe(1));
   await using second = startOperator(cluster.client, builtin("v1/Namespace"));
+  await eventually(() => expect(warn).toHaveBeenCalled());
   expect(warn.mock.calls).toEqual([
     [
       "kubun: operate: another operator has namespaces in all namespaces, so this one waits until that one stops; to run both, give each its own client.named(…)",

@@ -13,6 +13,8 @@ import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
 import { commonPart, completed } from "./partial-objects.ts";
 
+const MAX_DEPTH = 100;
+
 type Content = { spec?: unknown; status?: unknown };
 type Resource = KubeObject & Content;
 
@@ -20,6 +22,8 @@ type Resource = KubeObject & Content;
 interface Loss {
   path: string[];
   value?: unknown;
+  /** How many of the field's nearest parents the round trip drops too. */
+  parents?: number;
 }
 
 /** Each field has its own annotation, so that server-side apply can remove one and keep another. */
@@ -69,20 +73,32 @@ function converted(object: Resource, convert: Convert, from: Version, to: Versio
   return { ...rest, apiVersion, ...convertedContent(object, convert, from, to) };
 }
 
-function lossesOf(value: unknown, became: unknown, path: string[] = []): Loss[] {
+/** Only leaves, so that a field has the same annotation whichever others the object has. */
+function lossesOf(value: unknown, became: unknown, path: string[], parents = 0): Loss[] {
   if (deepEqual(value, became)) return [];
-  if (!isObject(value) || !isObject(became)) return [{ path, value }];
-  return Object.keys({ ...value, ...became }).flatMap((name) =>
-    lossesOf(value[name], became[name], [...path, name]),
+  const names = isObject(value) ? Object.keys({ ...value, ...(isObject(became) && became) }) : [];
+  if (names.length === 0) return [{ path, value, ...(parents > 0 && { parents }) }];
+  return names.flatMap((name) =>
+    lossesOf(
+      Object(value)[name],
+      isObject(became) ? became[name] : undefined,
+      [...path, name],
+      isObject(became) ? 0 : parents + 1,
+    ),
   );
 }
 
-/** A copy with the field's earlier value, unless the field's parent is gone. */
-function withRestored(parent: unknown, { path: [name, ...path], value }: Loss): unknown {
-  if (name === undefined) return value;
-  if (!isObject(parent)) return parent;
-  const { [name]: member, ...others } = parent;
-  const restored = withRestored(Object.hasOwn(parent, name) ? member : undefined, { path, value });
+/** A copy with the field's earlier value, unless its parent was removed in the other version. */
+function withRestored(parent: unknown, loss: Loss): unknown {
+  const [name, ...path] = loss.path;
+  if (name === undefined) return loss.value;
+  const fields = parent ?? (path.length < (loss.parents ?? 0) ? {} : undefined);
+  if (!isObject(fields)) return parent;
+  const { [name]: member, ...others } = fields;
+  const restored = withRestored(Object.hasOwn(fields, name) ? member : undefined, {
+    ...loss,
+    path,
+  });
   return restored === undefined ? others : { ...others, [name]: restored };
 }
 
@@ -98,7 +114,11 @@ function succeeds(check: () => boolean): boolean {
 function lossIn(text: string): Loss[] {
   const isLoss = (): boolean => {
     const { path } = parseJson(text) as Loss;
-    return Array.isArray(path) && (path[0] === "spec" || path[0] === "status");
+    return (
+      Array.isArray(path) &&
+      path.length <= MAX_DEPTH &&
+      (path[0] === "spec" || path[0] === "status")
+    );
   };
   return succeeds(isLoss) ? [parseJson(text) as Loss] : [];
 }
@@ -114,11 +134,15 @@ function step(
   const saved = entries.filter(([key]) => key.startsWith(prefixOf(to)));
   let result = converted(object, there, from, to);
   const returned = converted(result, back, to, from);
-  for (const loss of saved.flatMap(([, text]) => lossIn(text))) {
-    // An edit in the other version wins, so only what that version cannot see is restored.
-    const restored = withRestored(result, loss) as Resource;
-    if (succeeds(() => deepEqual(converted(restored, back, to, from), returned))) result = restored;
-  }
+  // An edit in the other version wins, so only what that version cannot see is restored.
+  const restore = (losses: readonly Loss[]): boolean => {
+    const restored = losses.reduce<unknown>(withRestored, result) as Resource;
+    const isUnseen = succeeds(() => deepEqual(converted(restored, back, to, from), returned));
+    if (isUnseen) result = restored;
+    return isUnseen;
+  };
+  const losses = saved.flatMap(([, text]) => lossIn(text));
+  if (losses.length > 0 && !restore(losses)) for (const loss of losses) restore([loss]);
   const annotations = Object.fromEntries(
     entries.filter(([key]) => !key.startsWith(prefixOf(to)) && !key.startsWith(prefixOf(from))),
   );

@@ -4,12 +4,10 @@ import type { KubeObject } from "../../api/object.ts";
 import { checkSignal } from "../check-arguments.ts";
 import { type Client, checkClient } from "../client.ts";
 import { qualifiedResource } from "../failed-requests.ts";
-import type { Controller } from "./controller.ts";
 import { checkOperator, finalizerOf, type Operator } from "./definition.ts";
 import type { OperatorHealth } from "./health.ts";
 import { HEALTH_ADDRESS } from "./layout.ts";
 import type { OperatorMetrics } from "./metrics.ts";
-import { electionProblem, runWhileLeading } from "./shared-election.ts";
 import { addWebhooks, installationOf } from "./webhooks.ts";
 
 /**
@@ -60,7 +58,11 @@ export async function operate<T extends KubeObject>(
       ? (await import("./webhook-server.ts")).serveWebhooks(client, installation, operator)
       : undefined;
 
-  let controller: Controller<T> | undefined;
+  const [{ Controller }, { electionProblem, runWhileLeading }] = await Promise.all([
+    import("./controller.ts"),
+    import("./shared-election.ts"),
+  ]);
+  let controller: InstanceType<typeof Controller<T>> | undefined;
   const health: OperatorHealth = {
     name: client.name,
     controller: name,
@@ -79,7 +81,6 @@ export async function operate<T extends KubeObject>(
 
   await environment.track(
     runWhileLeading(client, subjectOf(operator), lease, stop, async (leading) => {
-      const { Controller } = await import("./controller.ts");
       const options = { name, leading, installation, metrics: served?.controllerMetrics };
       controller = new Controller(client, operator, options);
       await controller.run(stop);
