@@ -174,6 +174,9 @@ class GarbageCollector implements Controller {
         continue;
       unsubscribe();
       this.#monitors.delete(key);
+      const next = present.get(key);
+      if (next)
+        this.#processGraphChange((effects) => this.#graph.changeVersion(collection, next, effects));
       if (ownsInformer) await this.#ctx.informers.drop(collection);
     }
     if (this.#stopped) return;

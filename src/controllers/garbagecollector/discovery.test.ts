@@ -154,6 +154,28 @@ describe("the periodic discovery", () => {
     await gc.settle(PERIOD);
     expect([gc.informers.has(widgets), gc.informers.has(v2)]).toEqual([false, true]);
   });
+
+  test("collects the dependents of an owner that is deleted before its new version is listed", async () => {
+    await using gc = new TestCollector();
+    const owner = await gc.create("owner", {}, widgets);
+    const child = await gc.create("child", { ownerReferences: [owner.ref] });
+    await gc.start();
+    gc.api.resources.push({ ...widgets, version: "v2" });
+    const versions = ["v2", "v1"].map((version) => ({
+      groupVersion: `example.com/${version}`,
+      version,
+    }));
+    gc.documents.set("/apis", {
+      groups: [{ name: "example.com", versions, preferredVersion: versions[0] }],
+    });
+    const respond = delay(gc, "list widgets");
+    await gc.settle(PERIOD);
+    expect(child.metadata).toBeDefined();
+    await owner.delete();
+    respond();
+    await gc.settle(PERIOD);
+    expect(child.metadata).toBeUndefined();
+  });
 });
 
 describe("a change of a CRD", () => {

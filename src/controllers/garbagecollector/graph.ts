@@ -1,7 +1,7 @@
 // The graph of owners and dependents, and the work that each change to it causes
 // (k8s.io/kubernetes/pkg/controller/garbagecollector, graph_builder.go).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
-import type { KubeObject } from "../../api/object.ts";
+import { apiVersion, type KubeObject } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
 import { FOREGROUND_FINALIZER, ORPHAN_FINALIZER } from "./decision.ts";
 import {
@@ -140,6 +140,21 @@ export class Graph {
   remove(collection: Collection, object: KubeObject, effects: Effects): void {
     const node = this.#nodes.get(object.metadata.uid ?? "");
     if (node) this.#removeNode(node, identityOf(collection, object), effects);
+  }
+
+  /**
+   * Handles a change of the version in which a kind is watched. No event reports an object that is
+   * deleted before the new list, so the kind's nodes count as unobserved until then.
+   */
+  changeVersion(from: Collection, to: Collection, effects: Effects): void {
+    for (const node of this.#nodes.values()) {
+      const { identity } = node;
+      if (identity.kind !== from.kind || identity.apiVersion !== apiVersion(from)) continue;
+      node.identity = { ...identity, apiVersion: apiVersion(to) };
+      node.virtual = true;
+      node.beingDeleted = false;
+      if (node.dependents.size > 0) effects.attemptToDelete.add(node);
+    }
   }
 
   /**
