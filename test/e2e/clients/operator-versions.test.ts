@@ -197,6 +197,8 @@ test.skipIf(lacks(upstreamProgram("kube-apiserver")))(
           "no pod",
           async () => (await cluster.kubectl(["get", "pods", "-o", "name"])) === "",
         );
+        // After SIGTERM, it would wait a minute for its watches, and the controllers would exit.
+        await cluster.process("kube-apiserver").end("SIGKILL");
         await startUpstream();
         await cluster.kubectl(["scale", `deployment/${NAME}`, "--replicas=2"]);
       },
