@@ -202,6 +202,10 @@ test.skipIf(lacks(upstreamProgram("kube-apiserver")))(
         await startUpstream();
         await cluster.kubectl(["scale", `deployment/${NAME}`, "--replicas=2"]);
       },
+    }).catch(async (cause) => {
+      throw new Error(`${await cluster.kubectl(["describe", "pods"])}\n${cluster.logs()}`, {
+        cause,
+      });
     });
   },
   600_000,
