@@ -19,7 +19,7 @@ interface PendingTimer {
   readonly isDeadline: boolean;
   readonly loop: Loop | undefined;
   /** Only for a timer that was set during the running advance, so that each check runs once. */
-  isIdle: (() => boolean) | undefined;
+  isIdle: TimerOptions["isIdle"];
   timer?: Timer;
 }
 
@@ -45,6 +45,7 @@ export class OffsetClock implements Clock {
   readonly #pendingIo: () => Promise<unknown> | undefined;
   #busyTurns = 0;
   #isAdvancing = false;
+  #advanceStart = 0;
   /** Whether a timer has run since the clock last waited for the work to settle. */
   #hasFired = false;
   /** How often advances have run each loop's timers. */
@@ -145,6 +146,7 @@ export class OffsetClock implements Clock {
     this.#busyTurns = 0;
     this.#slowedLoops.clear();
     this.#isAdvancing = true;
+    this.#advanceStart = this.now();
     try {
       await this.#runTimers(ms, signal);
     } finally {
@@ -177,7 +179,7 @@ export class OffsetClock implements Clock {
   }
 
   #dueInAdvance({ due, loop, isIdle }: PendingTimer, end: number): number {
-    if (due < end && isIdle?.()) return end;
+    if (due < end && isIdle?.(this.#advanceStart)) return end;
     return loop ? due + backoffDelay(loopBackoff, this.#rounds.get(loop) ?? 0) : due;
   }
 

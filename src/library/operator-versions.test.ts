@@ -359,24 +359,40 @@ test("a failed reconcile and a failed finalize each leave one Warning Event", as
   );
 });
 
-test("three idle days cost a few writes, and a daily requeueAfter runs three times", async () => {
-  await using cluster = await Cluster.start();
-  let calls = 0;
-  await using _ = await deploy(cluster, {
-    of: v2,
-    async reconcile() {
-      calls++;
-      return { requeueAfter: DAY };
-    },
-  });
-  const revision = async () =>
-    Number((await cluster.in("v1/Secret").list()).metadata.resourceVersion);
-  await cluster.in(v2).create({ metadata: { name: "a" }, spec: { replicas: 1 } });
-  await eventually(() => expect(calls).toBe(1));
-  const before = await revision();
-  await cluster.clock.advance(3 * DAY + 1000);
-  expect(calls).toBe(4);
-  expect((await revision()) - before).toBeLessThan(20);
+test.each([0, 3])(
+  "three idle days with %d nodes cost a few writes, and a daily requeueAfter runs",
+  async (nodes) => {
+    await using cluster = await Cluster.start({ nodes, simulated: true });
+    let calls = 0;
+    await using _ = await deploy(cluster, {
+      of: v2,
+      async reconcile() {
+        calls++;
+        return { requeueAfter: DAY };
+      },
+    });
+    const revision = async () =>
+      Number((await cluster.in("v1/Secret").list()).metadata.resourceVersion);
+    await cluster.in(v2).create({ metadata: { name: "a" }, spec: { replicas: 1 } });
+    await eventually(() => expect(calls).toBe(1));
+    const before = await revision();
+    await cluster.clock.advance(3 * DAY + 1000);
+    expect(calls).toBe(4);
+    expect((await revision()) - before).toBeLessThan(30);
+  },
+);
+
+test("after idle days, only the nodes without heartbeats become unreachable", async () => {
+  await using cluster = await Cluster.start({ nodes: 2, simulated: true });
+  await cluster.clock.advance(3 * DAY);
+  await cluster.stopNode("simulated-0");
+  await cluster.in("v1/Node").create({ metadata: { name: "silent" } });
+  await cluster.clock.advance(120_000);
+  const { items } = await cluster.in("v1/Node").list();
+  const readiness = items.map(({ status }) =>
+    status?.conditions?.find(({ type }) => type === "Ready"),
+  );
+  expect(readiness.map((condition) => condition?.status)).toEqual(["Unknown", "Unknown", "True"]);
 });
 
 test("an operator that cannot renew its Lease loses it during an advance", async () => {

@@ -1,6 +1,7 @@
 // Renews the Lease of each simulated node, as its kubelet would.
 import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
+import { areNodesSteady } from "../api/rules/simulated.ts";
 import { microTimestamp } from "../api/rules/time.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { leases } from "../client/resources.ts";
@@ -24,15 +25,27 @@ export class NodeLeases {
   readonly #log: Logger;
   readonly #duration: number;
   /** Maps each node name to the node's UID and the time of its next Lease renewal. */
-  readonly #nodes = new Map<string, { uid: string; renewAt: number }>();
+  readonly #nodes = new Map<string, { uid: string; renewAt: number; renewedAt?: number }>();
+  readonly #isIdle: (since: number) => boolean;
   #timer: Timer | undefined;
   #renewalScheduled = false;
   #renewing: Promise<void> = Promise.resolve();
   #started = false;
   #stopped = false;
 
-  /** `duration` is the Lease duration in milliseconds. */
-  constructor(api: ApiTransport, duration: number, clock: Clock, log: Logger) {
+  /**
+   * @param duration of a Lease, in milliseconds
+   * @param allNodes also those that are not simulated
+   */
+  constructor(
+    api: ApiTransport,
+    duration: number,
+    clock: Clock,
+    log: Logger,
+    allNodes: () => readonly core.Node[],
+  ) {
+    this.#isIdle = (since) =>
+      areNodesSteady(allNodes(), (name) => (this.#nodes.get(name)?.renewedAt ?? 0) >= since);
     this.#api = api;
     this.#duration = duration;
     this.#clock = clock;
@@ -69,7 +82,9 @@ export class NodeLeases {
         })
         .then(() => {
           if (!this.#renewalScheduled && !this.#stopped)
-            this.#timer = this.#clock.after(TICK, () => this.#scheduleRenewal());
+            this.#timer = this.#clock.after(TICK, () => this.#scheduleRenewal(), {
+              isIdle: this.#isIdle,
+            });
         });
     });
   }
@@ -85,7 +100,9 @@ export class NodeLeases {
     const due = [...this.#nodes].filter(([, node]) => node.renewAt <= now);
     await inParallel(due, async ([name, node]) => {
       try {
+        const renewedAt = this.#clock.now();
         await this.#write(name, node.uid);
+        node.renewedAt = renewedAt;
         // Jitter the second renewal, to spread out nodes that were created together.
         const wait = RENEW_FRACTION * this.#duration;
         node.renewAt = now + (node.renewAt === 0 ? wait * (0.2 + 0.8 * Math.random()) : wait);

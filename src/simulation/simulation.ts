@@ -136,6 +136,7 @@ export class Simulation implements Component {
       this.#settings.nodeLeaseDuration,
       this.#clock,
       this.#log,
+      () => this.#nodes.lister.list(),
     );
   }
 

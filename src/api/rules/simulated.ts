@@ -1,5 +1,6 @@
 // How components recognize simulated nodes, and the annotations that describe their containers.
 import type * as core from "../gen/core/v1.ts";
+import { isReady } from "./conditions.ts";
 import { FAKE_NODE_ANNOTATION } from "./well-known.ts";
 
 /**
@@ -13,6 +14,19 @@ export const isSimulatedAddress = (address: string): boolean =>
 
 export const hasFakeAnnotation = (node: core.Node): boolean =>
   node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined;
+
+/**
+ * Whether a test clock can skip the nodes' heartbeats, and the check of them. The simulation and
+ * the node controller must agree on this, or the one would miss the other.
+ * @param hasRenewed whether a node's Lease has been renewed during this advance
+ */
+export const areNodesSteady = (
+  nodes: readonly core.Node[],
+  hasRenewed: (name: string) => boolean,
+): boolean =>
+  nodes.every(
+    (node) => hasFakeAnnotation(node) && isReady(node) && hasRenewed(node.metadata.name!),
+  );
 
 export const internalIpOf = (node: core.Node | undefined): string | undefined =>
   node?.status?.addresses?.find(({ type }) => type === "InternalIP")?.address;

@@ -97,7 +97,7 @@ class CronJobController implements Controller {
           for (const c of this.#crons.lister.list()) this.#queue.add(keyOf(c));
         this.#watchClock();
       },
-      { isIdle: () => this.#crons.lister.size === 0 },
+      { isIdle: () => true },
     );
   }
 

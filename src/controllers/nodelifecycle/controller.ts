@@ -2,6 +2,7 @@
 // node when it changes, so that a node that becomes ready loses its taints without delay.
 import type * as coordinationV1 from "../../api/gen/coordination/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { areNodesSteady } from "../../api/rules/simulated.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { leases, nodes, pods } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
@@ -157,6 +158,9 @@ export function nodeLifecycleController(
     }
   }
 
+  const isIdle = (since: number): boolean =>
+    areNodesSteady(all.lister.list(), (name) => Date.parse(renewTime(name) ?? "") >= since);
+
   const stoppedZones = (): string[] =>
     [...zones.keys()].filter((zone) => rateOfZone(zones, zone, settings) === 0);
 
@@ -204,7 +208,7 @@ export function nodeLifecycleController(
 
   return {
     start() {
-      time.every(settings.nodeMonitorPeriod, checkNodes, { isIdle: () => all.lister.size === 0 });
+      time.every(settings.nodeMonitorPeriod, checkNodes, { isIdle });
       queue.start();
     },
     stop() {

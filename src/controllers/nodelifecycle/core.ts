@@ -49,8 +49,9 @@ export function updateNodeHealth(
   const lease = renewTime ?? "";
   if (!before) {
     // For a node that has never reported, the grace period starts at its creation.
-    const lastHeartbeatAt =
-      ready || lease ? now : Date.parse(node.metadata.creationTimestamp ?? "") || now;
+    // The monitor's time can be behind the wall clock.
+    const createdAt = Math.min(Date.parse(node.metadata.creationTimestamp ?? "") || now, now);
+    const lastHeartbeatAt = ready || lease ? now : createdAt;
     return { lastHeartbeatAt, status, lease };
   }
   // This controller's own change to Unknown is not a heartbeat.

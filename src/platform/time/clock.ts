@@ -20,8 +20,9 @@ export interface TimerOptions {
   /**
    * For a periodic check: whether running it now would change nothing. A test clock then skips to
    * the end of an advance, and runs it there.
+   * @param since the clock's `now()` when the advance began
    */
-  readonly isIdle?: (() => boolean) | undefined;
+  readonly isIdle?: ((since: number) => boolean) | undefined;
 }
 
 /** For background work, which must not keep the process alive. */
