@@ -120,8 +120,8 @@ export interface QueueOptions {
    * Whether delayed keys are only periodic checks, for which a cluster that sleeps need not wake.
    */
   isPeriodic?: boolean;
-  /** Whether the delayed keys would find nothing to do, so that a test clock can skip them. */
-  isIdle?: () => boolean;
+  /** Whether a delayed key would find nothing to do, so that a test clock can skip it. */
+  isIdle?: (key: string) => boolean;
   loops?: LoopOptions;
   /** Whether an error is routine, and logged only if it persists. Default `isStaleWrite`. */
   isRace?(error: unknown): boolean;
@@ -151,7 +151,7 @@ export class WorkQueue {
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
   readonly #isPeriodic: boolean;
-  readonly #isIdle: (() => boolean) | undefined;
+  readonly #isIdle: QueueOptions["isIdle"];
   readonly #isRace: (error: unknown) => boolean;
   /**
    * The keys that need processing: queued keys, and keys that were added again while they were
@@ -242,7 +242,7 @@ export class WorkQueue {
     };
     const timer = this.#clock.after(due - this.#clock.elapsed(), add, {
       isDeadline: !this.#isPeriodic && cause !== "retry",
-      isIdle: this.#isIdle,
+      isIdle: this.#isIdle && (() => this.#isIdle!(key)),
     });
     this.#delayed.set(key, { due, timer, cause });
   }

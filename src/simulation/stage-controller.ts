@@ -11,6 +11,7 @@ import type { Logger } from "../platform/log.ts";
 import type { Clock } from "../platform/time/clock.ts";
 import { collectionOf } from "./kinds.ts";
 import { MAX_REQUESTS } from "./parallel.ts";
+import { HEARTBEAT_STAGE } from "./stage/node-defaults.ts";
 import { matchStage, type StageContext, type StageRule, type Step } from "./stage/rule.ts";
 
 /** The maximum number of stages that one sync applies in a row through immediateNextStage. */
@@ -54,6 +55,7 @@ export class StageController {
       clock,
       log,
       isPeriodic,
+      isIdle: (key) => this.#planned.get(key)?.rule?.name === HEARTBEAT_STAGE,
     });
     const enqueue = (object: KubeObject) => this.enqueue(object);
     this.#removeHandlers = informer.on({

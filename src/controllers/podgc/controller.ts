@@ -40,7 +40,11 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
     return [...found];
   }
 
-  const isIdle = (): boolean => allNodes.lister.size === 0 && candidates().length === 0;
+  const isIdle = (): boolean =>
+    (threshold <= 0 || allPods.countByIndex(BY_ENDING, "terminated") <= threshold) &&
+    candidates().every(isKept);
+  const isKept = ({ metadata, spec: { nodeName } }: coreV1.Pod): boolean =>
+    !metadata.deletionTimestamp && (!nodeName || allNodes.lister.get(nodeName) !== undefined);
 
   const queue = new WorkQueue(
     "podgc",

@@ -10,6 +10,8 @@ import { hexDigest } from "../../platform/hash.ts";
 import { healthyNodeConditions } from "./conditions.ts";
 import type { StageContext, StageRule } from "./rule.ts";
 
+export const HEARTBEAT_STAGE = "node-heartbeat-with-lease";
+
 /**
  * Milliseconds between updates of lastHeartbeatTime in a node's conditions. The node's Lease is
  * renewed separately.
@@ -126,7 +128,7 @@ export const nodeStages = (
     (node) => ({ allocatable: Object.fromEntries(pendingExtendedResources(node)) }),
   ),
   rule(
-    "node-heartbeat-with-lease",
+    HEARTBEAT_STAGE,
     (node) => isReady(node) && pendingExtendedResources(node).length === 0,
     (node, { now }) => ({ conditions: heartbeatConditions(node, now) }),
     heartbeat,
