@@ -152,7 +152,7 @@ test("the guide's operator is upgraded, restarted and relieved of v1 on kubun", 
     kubeconfig: join(cluster.dataDir, "admin.kubeconfig"),
     kubectl: (args) => cluster.kubectl(args),
     async ship(project, { spec }, step) {
-      spec.template.spec.containers[0]!.image = `${NAME}:${step}`;
+      spec.template.spec!.containers[0]!.image = `${NAME}:${step}`;
       await kubun("image", "build", project, "-t", `${NAME}:${step}`);
     },
     async restart() {
@@ -180,10 +180,10 @@ test.skipIf(lacks(upstreamProgram("kube-apiserver")))(
       kubectl: (args) => cluster.kubectl(args),
       // Separate components have no command that imports an image.
       async ship(project, { spec: { template } }) {
-        const [container] = template.spec.containers;
+        const [container] = template.spec!.containers;
         const mount = { name: "program", mountPath: "/program" };
         const volume = { name: "program", hostPath: { path: join(project, "dist") } };
-        template.spec.volumes = [...(template.spec.volumes ?? []), volume];
+        template.spec!.volumes = [...(template.spec!.volumes ?? []), volume];
         Object.assign(container!, {
           image: "kubun.dev/bun",
           imagePullPolicy: "IfNotPresent",
