@@ -92,13 +92,15 @@ describe.skipIf(lacks(["Linux", process.platform === "linux"]))("a member's scra
     await fixture.store.start();
     await fixture.write(100);
     await fixture.untilSpilled();
-    await fixture.store.reopen(() => expect(fixture.scratchFile).toBeUndefined());
+    await fixture.store.reopen(() => {});
     await fixture.untilSpilled();
     expect(await fixture.wrongRevisions()).toEqual([]);
     expect(statSync(fixture.scratchFile!).mode & 0o777).toBe(0o600);
     expect(readdirSync(fixture.dataDir)).not.toContain("scratch.tmp");
     await fixture.client.compact(fixture.store.member.state.mvcc.revision, { physical: true });
     await eventually(() => expect(statSync(fixture.scratchFile!).size).toBe(0));
+    await fixture.store.stop();
+    await eventually(() => expect(fixture.scratchFile).toBeUndefined());
   });
 
   test.each([

@@ -21,8 +21,10 @@ export interface Disk {
   reread(error: unknown): (version: Version) => Uint8Array | undefined;
 }
 
-/** The bytes of blocks that share a write. */
-const BATCH_BYTES = 2 ** 20;
+/** The bytes of blocks that share a write. On a busy thread, each write takes a whole turn. */
+const BATCH_BYTES = 16 * 2 ** 20;
+/** More would leave no thread of the pool to the WAL. */
+const PARALLEL_READS = 3;
 /** The most bytes of blocks that were read ahead. */
 const MAX_PRELOADED_BYTES = 32 * 2 ** 20;
 
@@ -37,6 +39,7 @@ export class SpilledBlocks {
   #preloadedBytes = 0;
   #isFailing = false;
   #isWriting = false;
+  #hasNewWork = false;
   #isClosed = false;
   #readers = 0;
   /** The blocks that were deleted while there were readers. */
@@ -73,15 +76,19 @@ export class SpilledBlocks {
 
   /** Writes the blocks that wait, and trims the file. After a failure, the next call tries again. */
   async #writeOnPool(): Promise<void> {
+    this.#hasNewWork = true;
     if (this.#isWriting) return;
     this.#isWriting = true;
-    try {
-      // The blocks of one turn share a write.
-      await Promise.resolve();
-      while (!this.#isClosed && (this.#unwritten.size > 0 || this.#space.canTrim))
-        await this.#writeBatch();
-    } catch (error) {
-      if (!this.#isClosed) this.#disk.onWriteFailed(error);
+    // The blocks of one turn share a write.
+    await Promise.resolve();
+    while (this.#hasNewWork) {
+      this.#hasNewWork = false;
+      try {
+        while (!this.#isClosed && (this.#unwritten.size > 0 || this.#space.canTrim))
+          await this.#writeBatch();
+      } catch (error) {
+        if (!this.#isClosed) this.#disk.onWriteFailed(error);
+      }
     }
     this.#isWriting = false;
   }
@@ -107,22 +114,30 @@ export class SpilledBlocks {
 
   /** Reads blocks on the thread pool, so that `read` will not block. It never rejects. */
   async preload(blocks: Iterable<Block<Version>>): Promise<void> {
+    const queue = blocks[Symbol.iterator]();
     let total = 0;
-    for (const block of blocks) {
-      const extent = this.#extents.get(block);
-      if (!extent || this.#preloaded.has(block)) continue;
-      total += extent.length;
-      if (total > MAX_PRELOADED_BYTES) return;
-      // `read` will find the failure again, and handle it.
-      const bytes = await this.#space.readOnPool(extent).catch(() => undefined);
-      if (!bytes || !this.#extents.has(block) || this.#preloaded.has(block)) continue;
-      this.#preloadedBytes += bytes.length;
-      for (const oldest of this.#preloaded.keys()) {
-        if (this.#preloadedBytes <= MAX_PRELOADED_BYTES) break;
-        this.#takePreloaded(oldest);
+    const readSome = async (): Promise<void> => {
+      for (let next = queue.next(); !next.done; next = queue.next()) {
+        const extent = this.#extents.get(next.value);
+        if (!extent || this.#preloaded.has(next.value)) continue;
+        total += extent.length;
+        if (total > MAX_PRELOADED_BYTES) return;
+        // `read` will find the failure again, and handle it.
+        const bytes = await this.#space.readOnPool(extent).catch(() => undefined);
+        if (bytes) this.#keepPreloaded(next.value, bytes);
       }
-      this.#preloaded.set(block, bytes);
+    };
+    await Promise.all(Array.from({ length: PARALLEL_READS }, readSome));
+  }
+
+  #keepPreloaded(block: Block<Version>, bytes: Uint8Array): void {
+    if (!this.#extents.has(block) || this.#preloaded.has(block)) return;
+    this.#preloadedBytes += bytes.length;
+    for (const oldest of this.#preloaded.keys()) {
+      if (this.#preloadedBytes <= MAX_PRELOADED_BYTES) break;
+      this.#takePreloaded(oldest);
     }
+    this.#preloaded.set(block, bytes);
   }
 
   #takePreloaded(block: Block<Version>): Uint8Array | undefined {
@@ -153,11 +168,12 @@ export class SpilledBlocks {
   delete(block: Block<Version>): void {
     this.#unwritten.delete(block);
     const extent = this.#extents.get(block);
-    if (!extent) return;
-    if (this.#readers > 0) return void this.#deferred.push(block);
-    this.#extents.delete(block);
-    this.#takePreloaded(block);
-    this.#space.free(extent);
+    if (extent) {
+      if (this.#readers > 0) return void this.#deferred.push(block);
+      this.#extents.delete(block);
+      this.#takePreloaded(block);
+      this.#space.free(extent);
+    }
     if (!this.#disk.isServing) this.#space.trim();
     else if (this.#space.canTrim) void this.#writeOnPool();
   }

@@ -152,16 +152,19 @@ export class ScratchSpace {
     return { pages, offset, length: bytes.length, checksum: crc32c(bytes) };
   }
 
-  /** The bytes from `done` to the end of their page, and their position in the file. */
+  /** The bytes from `done` that are adjacent in the file, and their position in the file. */
   #part(
     { pages, offset }: Pick<Extent, "pages" | "offset">,
     bytes: Uint8Array,
     done: number,
   ): [part: Uint8Array, position: number] {
     const pageBytes = this.#pageBytes;
-    const page = pages[Math.floor((offset + done) / pageBytes)]!;
+    const first = Math.floor((offset + done) / pageBytes);
+    let count = 1;
+    while (pages[first + count] === pages[first]! + count) count++;
     const inPage = (offset + done) % pageBytes;
-    return [bytes.subarray(done, done + pageBytes - inPage), page * pageBytes + inPage];
+    const part = bytes.subarray(done, done + count * pageBytes - inPage);
+    return [part, pages[first]! * pageBytes + inPage];
   }
 }
 
