@@ -12,6 +12,8 @@ const TIME_SLICE = 5;
 export const MAX_STEPS = 32;
 /** How many waiting steps one turn may resume. */
 const MAX_RESUMED = 64;
+/** How many more tasks a turn gets than the last one whose time ran out could use. */
+const SPARE_TASKS = 8;
 
 export class TimeSlicer {
   readonly #clock: Clock;
@@ -24,6 +26,10 @@ export class TimeSlicer {
   #steps = 0;
   /** How many of the waiting steps are from earlier turns. */
   #resumable = 0;
+  /** The steps that this turn has resumed. */
+  #resumed = 0;
+  #maxTasks = MAX_RESUMED;
+  #hasRunOut = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -55,7 +61,7 @@ export class TimeSlicer {
   }
 
   #startSlice(): void {
-    const tasks = Math.min(this.#backlog + 1, MAX_RESUMED);
+    const tasks = Math.min(this.#backlog + 1, this.#maxTasks);
     for (let i = 0; i < tasks; i++) this.#scheduleTask();
     this.#sliceEnd = this.#clock.elapsed() + TIME_SLICE;
   }
@@ -67,12 +73,19 @@ export class TimeSlicer {
       const isFirst = turn === this.#turn;
       if (isFirst) {
         this.#turn++;
+        const usable = this.#hasRunOut ? this.#resumed + SPARE_TASKS : MAX_RESUMED;
+        this.#maxTasks = Math.min(usable, MAX_RESUMED);
+        this.#resumed = 0;
+        this.#hasRunOut = false;
         this.#resumable = this.#backlog;
         this.#sliceEnd = undefined;
         if (this.hasBacklog) this.#startSlice();
       }
       this.#steps = 0;
-      if (this.#resumable === 0 || !(isFirst || this.#hasTime())) return;
+      if (this.#resumable === 0) return;
+      this.#hasRunOut ||= !isFirst && !this.#hasTime();
+      if (this.#hasRunOut) return;
+      this.#resumed++;
       this.#resumable--;
       this.#takeNext()?.();
     });

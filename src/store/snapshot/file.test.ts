@@ -78,7 +78,7 @@ test("a snapshot is written in format 3 for its owner only, also by partial writ
 test("a snapshot is synced, then renamed, and then its directory is synced", async () => {
   await writeSnapshot(dir, id, chunks);
   expect(disk.takeCalls()).toEqual([
-    ...Array(3).fill("write 2-1a.snap.tmp"),
+    "write 2-1a.snap.tmp",
     "sync 2-1a.snap.tmp",
     "rename 2-1a.snap.tmp to 2-1a.snap",
     "sync snap",

@@ -6,6 +6,8 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { fdatasync, fsyncDirectory } from "../../platform/durable.ts";
 import type { Histogram } from "../../platform/metrics.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
+import { Output } from "../../rpc/model/output.ts";
 import { crc32c } from "../wal/crc32c.ts";
 import { readAt } from "../wal/files.ts";
 import { CorruptFile, checkFormatVersion, viewOf } from "../wal/format.ts";
@@ -20,6 +22,8 @@ export const CHUNK_HEADER_SIZE = 8;
  * end would hold up those of the WAL for as long as it takes.
  */
 const SYNC_BYTES = 8 * 2 ** 20;
+/** Chunks share a write until it has this size, because each wakes a thread of the pool. */
+const WRITE_BYTES = 2 ** 20;
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 const NAME_OR_RECEIVED = /^[0-9a-f]{16}-([0-9a-f]{16})\.(?:received\.snap\.tmp|snap)$/;
 
@@ -113,34 +117,40 @@ export async function writeSnapshot(
     const headerView = new DataView(header.buffer);
     headerView.setUint32(8, FORMAT_VERSION, true);
     headerView.setUint32(12, crc32c(header, 0, 12), true);
-    await writeAll(fd, header);
+    const output = new Output(2 * WRITE_BYTES);
+    output.append(header);
     let count = 0;
     let unsyncedBytes = 0;
     let encoding = 0;
-    let framed = Buffer.alloc(0);
     let since = performance.now();
-    const put = (value: unknown): Promise<void> => {
+    const put = (value: unknown): void => {
       const body = encode(value);
       encoding += performance.now() - since;
-      // Another snapshot may use the encoder's buffer during the write.
-      const length = CHUNK_HEADER_SIZE + body.length;
-      if (framed.length < length) framed = Buffer.allocUnsafe(2 * length);
-      framed.writeUInt32LE(body.length, 0);
-      framed.writeUInt32LE(crc32c(body), 4);
-      framed.set(body, CHUNK_HEADER_SIZE);
+      const head = new Uint8Array(CHUNK_HEADER_SIZE);
+      const view = new DataView(head.buffer);
+      view.setUint32(0, body.length, true);
+      view.setUint32(4, crc32c(body), true);
+      output.append(head);
+      output.append(body);
       count++;
-      unsyncedBytes += body.length;
-      return writeAll(fd, framed.subarray(0, length));
+    };
+    const flush = async (): Promise<void> => {
+      await writeAll(fd, output.bytes.subarray(0, output.end));
+      unsyncedBytes += output.end;
+      // This keeps the buffer for the next chunks.
+      output.end = 0;
     };
     for (const chunk of chunks) {
-      await put(chunk);
+      put(chunk);
+      await (output.end >= WRITE_BYTES ? flush() : nextTurn());
       if (unsyncedBytes >= SYNC_BYTES) {
         unsyncedBytes = 0;
         await fdatasync(fd);
       }
       since = performance.now();
     }
-    await put({ end: count });
+    put({ end: count });
+    await flush();
     times?.snapMarshalling.observe(encoding / 1000);
     // Syncing may write megabytes, so it must not block the event loop.
     since = performance.now();
