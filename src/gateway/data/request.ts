@@ -124,13 +124,14 @@ export function withForwarded(
     if (trusted && name === "x-forwarded-for") chain += `${headers[i + 1]}, `;
     else if (trusted || !isSpoofable(name)) kept.push(name, headers[i + 1]!);
   }
-  const addUnlessKept = (name: string, value: string): void => {
-    if (!trusted || fieldValue(kept, name) === undefined) kept.push(name, value);
-  };
   kept.push("x-forwarded-for", chain + ip);
-  addUnlessKept("x-forwarded-proto", scheme);
-  addUnlessKept("x-forwarded-host", authority);
-  addUnlessKept("x-forwarded-port", String(port));
-  addUnlessKept("x-real-ip", ip);
+  addUnlessKept(kept, trusted, "x-forwarded-proto", scheme);
+  addUnlessKept(kept, trusted, "x-forwarded-host", authority);
+  addUnlessKept(kept, trusted, "x-forwarded-port", String(port));
+  addUnlessKept(kept, trusted, "x-real-ip", ip);
   return kept;
+}
+
+function addUnlessKept(kept: string[], trusted: boolean, name: string, value: string): void {
+  if (!trusted || fieldValue(kept, name) === undefined) kept.push(name, value);
 }

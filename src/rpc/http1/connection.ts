@@ -8,6 +8,7 @@ import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Http1Error } from "./error.ts";
 import { type ExchangeOwner, Http1Exchange, reasonPhrases } from "./exchange.ts";
+import { FieldFormatter } from "./field-formatter.ts";
 import { FieldLineReader } from "./field-lines.ts";
 import { type Head, readHead } from "./head.ts";
 import { Input } from "./input.ts";
@@ -73,6 +74,7 @@ export class Http1Connection implements ExchangeOwner {
   progress = 0;
   lastStreamId = 0;
   readonly proxy: boolean;
+  readonly formatter: FieldFormatter | undefined;
   readonly #events: Http1Events;
   readonly #scheme: string;
   readonly #maxHead: number;
@@ -98,6 +100,7 @@ export class Http1Connection implements ExchangeOwner {
     this.#scheme = scheme;
     this.#maxHead = maxHead;
     this.proxy = proxy;
+    this.formatter = proxy ? new FieldFormatter() : undefined;
   }
 
   receive(chunk: Uint8Array): void {
