@@ -45,7 +45,7 @@ function encodeChunk(content: Buffer, known: ReadonlyMap<string, number>): Buffe
   const offsets = pages.map((page) => known.get(keyOf(page)) ?? INCLUDED);
   const included = pages.filter((_, i) => offsets[i] === INCLUDED);
   const numbers = [content.length, crc32(content), ...offsets].map(uint32);
-  const params = { [constants.ZSTD_c_compressionLevel]: 9, [constants.ZSTD_c_checksumFlag]: 1 };
+  const params = { [constants.ZSTD_c_compressionLevel]: 17, [constants.ZSTD_c_checksumFlag]: 1 };
   return zstdCompressSync(Buffer.concat([...numbers, ...included]), { params });
 }
 
