@@ -266,6 +266,10 @@ export class RequestHandler implements Destination, CompletedRequest {
 
   // The methods below implement Destination.
 
+  get isBodyShared(): boolean {
+    return Boolean(this.#mirrorRequests?.length);
+  }
+
   pickOrigin(failed: Origin | undefined): Origin | undefined {
     if (failed) this.#port.telemetry.recordRetry(this.source);
     this.#origin = this.#session

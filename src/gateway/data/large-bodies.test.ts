@@ -1,12 +1,13 @@
-// Large responses between sockets without TLS, which the gateway splices or writes without a copy.
+// Large bodies between sockets without TLS, which the gateway splices or writes without a copy.
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { randomBytes } from "node:crypto";
+import http from "node:http";
 import type net from "node:net";
 import { nextTurn } from "../../platform/time/timers.ts";
 import * as rawSocket from "../../rpc/transport/raw-socket.ts";
 import { until } from "../../testing/until.ts";
-import { backendRef } from "../testing.ts";
-import { cleanUp, cleanups, gatewayWithRules, open, rawServer } from "./testing.ts";
+import { backendRef, ingress } from "../testing.ts";
+import { cleanUp, cleanups, gatewayWithRules, open, portOf, rawServer } from "./testing.ts";
 
 afterEach(cleanUp);
 
@@ -19,6 +20,12 @@ const content = randomBytes(HUGE + 1000);
 const bodyOf = (from: number, length: number): Buffer => content.subarray(from, from + length);
 const request = (from: number, length: number, quirk = ""): string =>
   `GET /${from}/${length}/${quirk} HTTP/1.1\r\nhost: a\r\n\r\n`;
+
+function watchSplices(): () => rawSocket.Spliced[] {
+  const splice = spyOn(rawSocket, "splice");
+  cleanups.push(() => splice.mockRestore());
+  return () => splice.mock.results.map(({ value }) => value as rawSocket.Spliced);
+}
 
 async function setUp(objects?: Parameters<typeof open>[1]) {
   const backends = new Set<net.Socket>();
@@ -34,10 +41,7 @@ async function setUp(objects?: Parameters<typeof open>[1]) {
     else if (quirk === "excess") socket.write(Buffer.concat([body, Buffer.from("HTTP/1.1 2")]));
     else socket.write(body);
   });
-  const splice = spyOn(rawSocket, "splice");
-  cleanups.push(() => splice.mockRestore());
-  const splices = () => splice.mock.results.map(({ value }) => value as rawSocket.Spliced);
-  return { ...(await open([port], objects)), backends, splices };
+  return { ...(await open([port], objects)), backends, splices: watchSplices() };
 }
 
 /** Reads responses from one connection. */
@@ -171,4 +175,88 @@ test("a request's timeout cuts off a body that has stalled", async () => {
   const client = connect();
   client.write(request(1, 4 * MB, "stall"));
   expect(await new Reader(client).compare(bodyOf(1, 4 * MB))).toBeLessThanOrEqual(2 * MB);
+});
+
+/** A backend that compares each upload with `content`, and records how many bytes matched. */
+async function uploadServer(isSlow = false) {
+  const received: number[] = [];
+  const server = http.createServer(async (request, response) => {
+    const from = Number(request.url!.slice(1));
+    let at = 0;
+    try {
+      for await (const chunk of request) {
+        if (!bodyOf(from + at, chunk.length).equals(chunk)) break;
+        at += chunk.length;
+        for (let turn = 0; isSlow && turn < 5; turn++) await nextTurn();
+      }
+    } catch {
+      at = -1;
+    }
+    received.push(at);
+    response.end("ok");
+  });
+  return { port: await portOf(server), received };
+}
+
+const upload = (from: number, length: number): Buffer =>
+  Buffer.concat([
+    Buffer.from(`POST /${from} HTTP/1.1\r\nhost: a\r\ncontent-length: ${length}\r\n\r\n`),
+    bodyOf(from, length),
+  ]);
+
+test.each(["fast", "slow"])("pipelined uploads reach a %s backend unchanged", async (speed) => {
+  const { port, received } = await uploadServer(speed === "slow");
+  const splices = watchSplices();
+  const client = (await open([port])).connect().resume();
+  const lengths = [HUGE / 2, 1, 65_537, 100_000, 4 * MB];
+  for (const [from, length] of lengths.entries()) client.write(upload(from, length));
+  await until("all uploads have ended", () => received.length === lengths.length);
+  expect(received).toEqual(lengths);
+  expect(splices().some(({ taken }) => taken > 0)).toBe(isLinux);
+});
+
+test("an upload that its client breaks off is broken off for the backend", async () => {
+  const { port, received } = await uploadServer();
+  const { connect } = await open([port]);
+  connect().end(upload(1, 16 * MB).subarray(0, 8 * MB));
+  await until("the upload has ended", () => received.length === 1);
+  connect().write(upload(2, 4 * MB));
+  await until("the next upload has ended", () => received.length === 2);
+  expect(received).toEqual([-1, 4 * MB]);
+});
+
+test("a backend that closes during an upload gives 502", async () => {
+  let bytes = 0;
+  const port = await rawServer((text, socket) => {
+    bytes += text.length;
+    if (bytes > 4 * MB) socket.destroy();
+  });
+  const client = (await open([port])).connect();
+  let response = "";
+  client.on("data", (chunk) => (response += chunk)).write(upload(1, HUGE));
+  await until("the response has come", () => response.length > 12);
+  expect(response).toStartWith("HTTP/1.1 502");
+});
+
+test("a mirror gets the whole of a large upload too", async () => {
+  const [main, mirror] = [await uploadServer(), await uploadServer()];
+  const filters = [{ type: "RequestMirror", requestMirror: { backendRef: backendRef("b") } }];
+  const objects = gatewayWithRules({ backendRefs: [backendRef("a")], filters });
+  const { connect } = await open([main.port], objects, { b: mirror.port });
+  connect().write(upload(1, 900_000));
+  await until("both uploads have ended", () => main.received.length + mirror.received.length === 2);
+  expect([main.received, mirror.received]).toEqual([[900_000], [900_000]]);
+});
+
+test("an upload that waited for authentication arrives in order", async () => {
+  const { port, received } = await uploadServer();
+  const auth = await uploadServer();
+  const guarded = ingress("i", ["- Prefix / a"]);
+  const annotations = { "nginx.ingress.kubernetes.io/auth-url": "http://b.default.svc/0" };
+  const objects = { ingresses: [{ ...guarded, metadata: { ...guarded.metadata, annotations } }] };
+  const { connect } = await open([port], objects, { b: auth.port });
+  connect().write(upload(1, 8 * MB));
+  await until("the upload has ended", () => received.length === 1);
+  expect(auth.received).toEqual([0]);
+  expect(received).toEqual([8 * MB]);
 });

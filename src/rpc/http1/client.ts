@@ -9,6 +9,7 @@ import { FieldFormatter } from "./field-formatter.ts";
 import { FieldLineReader } from "./field-lines.ts";
 import { Input } from "./input.ts";
 import type { HeaderCasing } from "./names.ts";
+import { type RawBody, type RawExchange, type RawSocket, rawBody, writeIfLarge } from "./raw.ts";
 import { readResponseHead } from "./response-head.ts";
 import { INVALID_VALUE, NAME, TARGET } from "./syntax.ts";
 
@@ -21,14 +22,7 @@ export interface Http1ClientEvents {
   onClosed(): void;
   /** Pause or resume reading from the socket. */
   pause(paused: boolean): void;
-  /** The descriptor of a socket without TLS, if bodies may be read from it directly. */
-  readonly rawFd?: number | undefined;
-}
-
-export interface RawBody {
-  readonly fd: number;
-  /** The bytes that may be read. They exclude the last one, whose arrival ends the response. */
-  readonly length: number;
+  readonly raw?: RawSocket | undefined;
 }
 
 const MAX_HEAD = 256 * 1024;
@@ -52,7 +46,7 @@ function requestFieldLine(name: string, value: string): string {
  * A request in flight. Its methods do nothing once the response is complete or the connection is
  * closed.
  */
-export class Http1Call implements Exchange {
+export class Http1Call implements Exchange, RawExchange {
   readonly listener: StreamListener;
   readonly #connection: Http1Client;
   headerCasing: HeaderCasing | undefined;
@@ -90,16 +84,20 @@ export class Http1Call implements Exchange {
     this.#connection.abort(this);
   }
 
-  /** The rest of the response's body, if it has a known length and can be read directly. */
-  get rawBody(): RawBody | undefined {
-    return this.#connection.rawBody(this);
+  get rawInput(): RawBody | undefined {
+    return this.#connection.rawInput(this);
   }
-  /**
-   * Counts bytes that were read from `rawBody`. If `unconsumed` of them wait in a buffer, reading
-   * pauses until `consume`.
-   */
-  skipRaw(count: number, unconsumed: number): void {
-    this.#connection.skipRaw(this, count, unconsumed);
+  get rawOutput(): RawBody | undefined {
+    return this.#connection.rawOutput(this);
+  }
+  readRaw(count: number, unconsumed: number): void {
+    this.#connection.readRaw(this, count, unconsumed);
+  }
+  wroteRaw(count: number, rest: Uint8Array): boolean {
+    this.remainingBodyBytes -= count;
+    this.sendData(rest);
+    this.needsDrain = this.#connection.backlog > 0;
+    return !this.needsDrain;
   }
   /** Frees the bytes received so far. No part that the listener got may be used again. */
   freeInput(): void {
@@ -194,7 +192,7 @@ export class Http1Client {
     }
     if (data.length > 0) {
       if (framing === "chunked") this.output.appendLatin1(`${data.length.toString(16)}\r\n`);
-      this.output.append(data);
+      this.output.append(writeIfLarge(this.#events.raw, this, data));
       if (framing === "chunked") this.output.appendLatin1("\r\n");
     }
     if (end) {
@@ -212,14 +210,17 @@ export class Http1Client {
     if (this.#call === call && call.unconsumedBytes < MAX_UNREAD / 2) this.#pause(false);
   }
 
-  rawBody(call: Http1Call): RawBody | undefined {
-    const fd = this.#events.rawFd;
-    if (fd === undefined || this.#call !== call || this.#input.length > 0) return undefined;
-    const remaining = call.body instanceof BodyReader ? call.body.remaining : undefined;
-    return remaining ? { fd, length: remaining - 1 } : undefined;
+  rawInput(call: Http1Call): RawBody | undefined {
+    if (this.#call !== call || call.unconsumedBytes > 0 || this.#input.length > 0) return undefined;
+    return call.body === "close" ? undefined : rawBody(this.#events.raw, call.body?.remaining);
   }
 
-  skipRaw(call: Http1Call, count: number, unconsumed: number): void {
+  rawOutput(call: Http1Call): RawBody | undefined {
+    if (this.#call !== call || call.framing !== "length" || this.backlog > 0) return undefined;
+    return rawBody(this.#events.raw, call.remainingBodyBytes);
+  }
+
+  readRaw(call: Http1Call, count: number, unconsumed: number): void {
     if (this.#call !== call || !(call.body instanceof BodyReader)) return;
     call.body.skip(count);
     call.unconsumedBytes += unconsumed;
@@ -227,8 +228,7 @@ export class Http1Client {
   }
 
   freeInput(): void {
-    // Such a socket has a buffer of its own for each chunk.
-    if (this.#events.rawFd !== undefined) this.#input.free();
+    if (this.#events.raw) this.#input.free();
   }
 
   abort(call: Http1Call): void {

@@ -13,6 +13,7 @@ import { FieldLineReader } from "./field-lines.ts";
 import { type Head, readHead } from "./head.ts";
 import { Input } from "./input.ts";
 import type { HeaderCasing } from "./names.ts";
+import { type RawBody, type RawSocket, rawBody, writeIfLarge } from "./raw.ts";
 
 export interface Http1Events {
   /** `output` has something to send, or the connection has ended. */
@@ -31,15 +32,7 @@ export interface Http1Events {
   ): boolean;
   /** Pause or resume reading from the socket. */
   pause?(paused: boolean): void;
-  readonly raw?: RawOutput | undefined;
-}
-
-/** Lets large bodies bypass `output`, on a socket without TLS. */
-export interface RawOutput {
-  /** Returns the socket's descriptor, unless the socket is full or closed. */
-  fd(): number | undefined;
-  /** Writes `output` and then `data`, and returns the number of bytes written. */
-  write(fd: number, output: Output, data: Uint8Array): number;
+  readonly raw?: RawSocket | undefined;
 }
 
 export interface Http1Options {
@@ -60,8 +53,6 @@ const HIGH_WATER = 256 * 1024;
 const MAX_UNREAD = 256 * 1024;
 /** An unwanted body is discarded up to this size, so that the connection can be reused. */
 const MAX_DISCARD = 256 * 1024;
-/** Less data is cheaper to copy to `output` than to write at once. */
-const MIN_RAW_WRITE = 16 * 1024;
 const empty = new Uint8Array(0);
 
 export class Http1Connection implements ExchangeOwner {
@@ -83,6 +74,8 @@ export class Http1Connection implements ExchangeOwner {
   #exchange: Http1Exchange | undefined;
   #body: BodyReader | undefined;
   #unread = 0;
+  /** The input's buffer has this request's head, and so perhaps the body of an earlier request. */
+  #inputHasHead = false;
   #paused = false;
   /** The client has half-closed the connection. */
   #inputEnded = false;
@@ -105,7 +98,10 @@ export class Http1Connection implements ExchangeOwner {
 
   receive(chunk: Uint8Array): void {
     if (this.ended) return;
-    if (chunk.length > 0) this.#input.push(chunk);
+    if (chunk.length > 0) {
+      if (this.#input.length === 0) this.#inputHasHead = false;
+      this.#input.push(chunk);
+    }
     try {
       while (!this.ended && this.#step()) {}
     } catch (error) {
@@ -198,27 +194,27 @@ export class Http1Connection implements ExchangeOwner {
     this.finish();
   }
 
-  get rawFd(): number | undefined {
-    return this.backlog === 0 ? this.#events.raw?.fd() : undefined;
+  get rawInput(): RawBody | undefined {
+    if (this.#unread > 0 || this.#input.length > 0) return undefined;
+    return rawBody(this.#events.raw, this.#body?.remaining);
   }
 
-  write(data: Uint8Array): boolean {
-    return this.#buffer(data.length >= MIN_RAW_WRITE ? this.#writeRaw(data) : data);
+  readRaw(count: number, unconsumed: number): void {
+    this.#body?.skip(count);
+    this.#unread += unconsumed;
+    if (unconsumed > 0) this.#pause(true);
   }
 
-  /** Returns the part of `data` that the socket did not take. */
-  #writeRaw(data: Uint8Array): Uint8Array {
-    const { raw } = this.#events;
-    const fd = this.#queued === 0 ? raw?.fd() : undefined;
-    if (!raw || fd === undefined) return data;
-    const written = raw.write(fd, this.output, data);
-    const ofOutput = Math.min(written, this.output.length);
-    this.output.markWritten(ofOutput);
-    this.progress += written;
-    return data.subarray(written - ofOutput);
+  freeInput(): void {
+    if (this.#events.raw && this.#unread === 0 && !this.#inputHasHead) this.#input.free();
   }
 
-  #buffer(data: Uint8Array): boolean {
+  get flushedSocket(): RawSocket | undefined {
+    return this.backlog === 0 ? this.#events.raw : undefined;
+  }
+
+  write(whole: Uint8Array): boolean {
+    const data = this.#queued === 0 ? writeIfLarge(this.#events.raw, this, whole) : whole;
     if (this.#fits(data.length)) this.output.append(data);
     else {
       this.#queue.push(data);
@@ -313,6 +309,7 @@ export class Http1Connection implements ExchangeOwner {
 
   #start(head: Head): void {
     this.established = true;
+    this.#inputHasHead = true;
     this.lastStreamId++;
     const { upgrade, length, hopByHop } = head;
     const fields =

@@ -4,15 +4,17 @@ import type { StreamListener } from "../model/stream.ts";
 import type { FieldFormatter } from "./field-formatter.ts";
 import type { Head } from "./head.ts";
 import { type HeaderCasing, restoreHeaderCase } from "./names.ts";
+import { type RawBody, type RawExchange, type RawSocket, rawBody } from "./raw.ts";
 
 /** The part of Http1Connection that an Http1Exchange calls. */
 export interface ExchangeOwner {
   /** A proxy's. With it, field names are written as their sender spelled them, not in lower case. */
   readonly formatter: FieldFormatter | undefined;
-  /** The bytes that wait to be written. */
-  readonly backlog: number;
-  /** The descriptor of a socket without TLS, while all output has been written to it. */
-  readonly rawFd: number | undefined;
+  /** The socket, while all output has been written to it. */
+  readonly flushedSocket: RawSocket | undefined;
+  readonly rawInput: RawBody | undefined;
+  readRaw(count: number, unconsumed: number): void;
+  freeInput(): void;
   /** Returns false if data had to be queued. */
   write(data: Uint8Array): boolean;
   /** Writes a head or the size of a chunk. */
@@ -27,7 +29,7 @@ export interface ExchangeOwner {
 }
 
 /** One HTTP/1.1 request and its response. */
-export class Http1Exchange implements Exchange {
+export class Http1Exchange implements Exchange, RawExchange {
   listener: StreamListener | undefined;
   readonly headerCasing: HeaderCasing;
   readonly #owner: ExchangeOwner;
@@ -140,16 +142,28 @@ export class Http1Exchange implements Exchange {
     return writable;
   }
 
-  /** The descriptor to which the next bytes of the response's body may be written directly. */
-  get rawFd(): number | undefined {
-    return this.#framing === "length" && !this.#ended ? this.#owner.rawFd : undefined;
+  get rawInput(): RawBody | undefined {
+    return this.#ended ? undefined : this.#owner.rawInput;
   }
 
-  /** Like `sendData`, but returns false as soon as `rawFd` must wait for `drain`. */
-  sendBeforeRaw(data: Uint8Array): boolean {
-    this.sendData(data);
-    this.#needsDrain = this.#owner.backlog > 0;
+  get rawOutput(): RawBody | undefined {
+    if (this.#ended || this.#framing !== "length") return undefined;
+    return rawBody(this.#owner.flushedSocket, Number.POSITIVE_INFINITY);
+  }
+
+  readRaw(count: number, unconsumed: number): void {
+    this.#owner.readRaw(count, unconsumed);
+  }
+
+  wroteRaw(_count: number, rest: Uint8Array): boolean {
+    this.sendData(rest);
+    this.#needsDrain = !this.#owner.flushedSocket;
     return !this.#needsDrain;
+  }
+
+  /** Frees the bytes received so far, if they are consumed. None of them may be used again. */
+  freeInput(): void {
+    if (!this.#ended) this.#owner.freeInput();
   }
 
   end(): void {

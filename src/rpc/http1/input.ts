@@ -9,6 +9,7 @@ const empty = new Uint8Array(0);
  * moves such an array to an ArrayBuffer.
  */
 const MAX_COPIED = 1000;
+const MIN_FREED = 32 * 1024;
 
 const latin1Slice = Buffer.prototype.latin1Slice as (
   this: Uint8Array,
@@ -139,11 +140,12 @@ export class Input {
   }
 
   /**
-   * Frees the memory if all bytes have been taken, which empties the parts that were handed out.
+   * Frees a large chunk if all bytes have been taken, which empties the parts that were handed out.
+   * The chunk must have a buffer of its own, as those of a RawSocket do.
    * The next chunk then gets the same memory: after a garbage collection, it would be fresh pages.
    */
   free(): void {
-    if (this.length > 0 || this.#bytes === empty) return;
+    if (this.length > 0 || this.#bytes.length < MIN_FREED) return;
     (this.#bytes.buffer as ArrayBuffer).transfer(0);
     this.#bytes = empty;
     this.#start = this.#end = this.#searched = 0;

@@ -6,9 +6,9 @@ import type { Exchange } from "../model/exchange.ts";
 import { fieldValue } from "../model/fields.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { Stream, type StreamFailure, type StreamListener } from "../model/stream.ts";
-import { splice } from "../transport/raw-socket.ts";
 import type { Borrower, ClientConnection, Origin } from "./origin.ts";
 import type { ProxyRequest } from "./request.ts";
+import { spliceBody } from "./splice-body.ts";
 
 export interface RetryPolicy {
   /** Retries after the first attempt. */
@@ -51,6 +51,8 @@ export interface Destination {
   readonly policy: ForwardPolicy;
   /** Milliseconds that the client may pause in the request's body; 0 is no limit. */
   readonly bodyTimeout: number;
+  /** Others get the request's body too, so all of it must pass through the listener. */
+  readonly isBodyShared?: boolean;
   /** Returns the server for an attempt, if any. `failed` is the server of the previous attempt. */
   pickOrigin(failed: Origin | undefined): Origin | undefined;
   /** Called for each failed connection, even if it is retried or the client has left meanwhile. */
@@ -72,8 +74,6 @@ export interface Destination {
 const SAFE_RETRIES = 3;
 /** A request with a larger body cannot be retried once sending has started. */
 const MAX_REPLAY = 64 * 1024;
-/** The size from which a response body is worth system calls of its own. */
-const LARGE_BODY = 32 * 1024;
 const idempotent = new Set(["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"]);
 
 /** The server side of one attempt. Its events are ignored once it is abandoned. */
@@ -199,18 +199,28 @@ class Forward implements StreamListener {
     this.#resetIdleTimer();
   }
 
-  /** Between two sockets without TLS, lets the kernel move what has arrived of a large body. */
   #spliceResponse(): void {
     const client = this.#client;
     const server = this.#attempt?.server;
     if (!(client instanceof Http1Exchange && server instanceof Http1Call)) return;
-    const body = server.rawBody;
-    const to = client.rawFd;
-    if (!body || body.length < LARGE_BODY || to === undefined) return;
-    const { taken, unsent } = splice(body.fd, to, body.length);
-    this.#sent += taken;
-    this.#responsePending = client.sendBeforeRaw(unsent) ? 0 : unsent.length;
-    server.skipRaw(taken, this.#responsePending);
+    const spliced = spliceBody(server, client);
+    if (!spliced) return;
+    this.#sent += spliced.bytes;
+    this.#responsePending = spliced.pending;
+  }
+
+  #spliceRequest(): void {
+    const client = this.#client;
+    const server = this.#attempt?.server;
+    if (this.#replay || this.#destination.isBodyShared) return;
+    if (!(client instanceof Http1Exchange && server instanceof Http1Call)) return;
+    client.freeInput();
+    const { maxBody } = this.#destination.policy;
+    if (maxBody && this.#replayBytes + (client.rawInput?.length ?? 0) > maxBody) return;
+    const spliced = spliceBody(client, server);
+    if (!spliced) return;
+    this.#replayBytes += spliced.bytes;
+    this.#requestPending = spliced.pending;
   }
 
   failed({ error }: StreamFailure): void {
@@ -306,6 +316,7 @@ class Forward implements StreamListener {
     this.#requestPending = 0;
     if (!this.#requestEnded) this.#bodyTimer?.refresh();
     this.#client.consume(bytes);
+    this.#spliceRequest();
     this.#resetIdleTimer();
   }
 
@@ -357,8 +368,8 @@ class Forward implements StreamListener {
     const server = this.#attempt?.server;
     const writable = client.sendData(data, end);
     // Unlike some other exchanges, this one keeps no data that it has accepted.
-    const isUnused = writable && client instanceof Http1Exchange;
-    if (isUnused && data.length >= LARGE_BODY && server instanceof Http1Call) server.freeInput();
+    if (writable && client instanceof Http1Exchange && server instanceof Http1Call)
+      server.freeInput();
     if (end && this.#finish()) this.#destination.onComplete(this.#sent);
     else if (writable) this.drain();
     else this.#resetIdleTimer();

@@ -11,7 +11,7 @@ import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import type { Connect } from "./client.ts";
 import { flushIfLarge } from "./flush.ts";
-import { hasRawAccess } from "./raw-socket.ts";
+import { rawSocketOf } from "./raw-socket.ts";
 import { Session } from "./session.ts";
 import { clientTls } from "./tls.ts";
 
@@ -62,7 +62,7 @@ export function dialHttp1(
         else socket.close();
       },
       pause: (paused) => void (paused ? socket.pause() : socket.resume()),
-      rawFd: !tls && hasRawAccess(socket) ? socket.fd : undefined,
+      raw: tls ? undefined : rawSocketOf(socket),
     });
     const created = new Session(socket, connection);
     session = created;

@@ -4,6 +4,7 @@
 import { libc, ptr, readDescriptor } from "../../platform/ffi.ts";
 import type { Socket } from "../../platform/runtime/model/sockets.ts";
 import { isLinux } from "../../platform/system.ts";
+import type { RawSocket } from "../http1/raw.ts";
 import type { Output } from "../model/output.ts";
 
 const O_NONBLOCK = 0o4000;
@@ -15,18 +16,25 @@ const PIPE_SIZE = 256 * 1024;
 const MAX_SPLICED = 4 * 1024 * 1024;
 const empty = new Uint8Array(0);
 
-/** Whether the descriptor of a socket without TLS can be used between the runtime's own calls. */
-export const hasRawAccess = (socket: Socket<unknown>): boolean => isLinux && !socket.isBuffered;
-
 const iovecs = new BigUint64Array(4);
 
-/** Writes the buffered output and then `data`, in one call. Returns how many bytes were written. */
-export function writeTogether(fd: number, output: Output, data: Uint8Array): number {
+function writeTogether(fd: number, output: Output, data: Uint8Array): number {
   iovecs[0] = BigInt(ptr(output.bytes, output.start));
   iovecs[1] = BigInt(output.length);
   iovecs[2] = BigInt(ptr(data));
   iovecs[3] = BigInt(data.length);
   return Math.max(0, libc().writev(fd, ptr(iovecs), 2));
+}
+
+/** Returns undefined if the socket's descriptor cannot be used between the runtime's own calls. */
+export function rawSocketOf(plainSocket: Socket<unknown>): RawSocket | undefined {
+  if (!isLinux || plainSocket.isBuffered) return undefined;
+  return {
+    get fd() {
+      return plainSocket.fd;
+    },
+    write: (output, data) => writeTogether(plainSocket.fd, output, data),
+  };
 }
 
 /** All connections share one pipe, which is empty between two calls of `splice`. */

@@ -8,7 +8,7 @@ import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { explainHandshakeError } from "../../platform/tls/handshake.ts";
-import { Http1Connection, type RawOutput } from "../http1/connection.ts";
+import { Http1Connection } from "../http1/connection.ts";
 import type { HeaderCasing } from "../http1/names.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
@@ -21,7 +21,7 @@ import type { ClientCertificate } from "./client-certificate.ts";
 import { type ConnectionLimits, TimeoutTimer } from "./connection-timeouts.ts";
 import { flushIfLarge } from "./flush.ts";
 import { HttpVersionDetector } from "./http-version.ts";
-import { hasRawAccess, writeTogether } from "./raw-socket.ts";
+import { rawSocketOf } from "./raw-socket.ts";
 import { type Keepalive, type Protocol, Session } from "./session.ts";
 import { addressOf, SocketPeer } from "./socket-peer.ts";
 import { authenticateClient, serverTls } from "./tls.ts";
@@ -124,11 +124,6 @@ function resetLater(stream: Stream): void {
   setTimeout(() => stream.reset(ErrorCode.NO_ERROR), RESET_DELAY).unref();
 }
 
-const rawOutput = (session: () => Session): RawOutput => ({
-  fd: () => session().writableFd,
-  write: writeTogether,
-});
-
 /** A socket belongs to an HTTP session or, after an upgrade, to a tunnel. */
 type Owner = Session | Tunnel;
 
@@ -213,7 +208,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
             return true;
           },
           pause: (paused) => void (paused ? socket.pause() : socket.resume()),
-          raw: options.proxy && !tls && hasRawAccess(socket) ? rawOutput(session) : undefined,
+          raw: options.proxy && !tls ? rawSocketOf(socket) : undefined,
         },
         options.tls ? "https" : "http",
         { maxHead: options.maxHeaderListSize, proxy: options.proxy },
@@ -272,8 +267,10 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     },
     data(socket, chunk: Uint8Array) {
       if (socket.data) {
+        // A proxy may free the chunk.
+        const { length } = chunk;
         socket.data.data(chunk);
-        if (options.proxy) flushIfLarge(chunk.length);
+        if (options.proxy) flushIfLarge(length);
         return;
       }
       if (!admit(socket)) return;

@@ -87,11 +87,6 @@ export class Session<P extends Protocol = Protocol> {
     scheduleFlush(this.#flush);
   };
 
-  /** The socket's descriptor, unless the socket is full or closed. */
-  get writableFd(): number | undefined {
-    return this.#blocked || this.#closed ? undefined : this.#socket.fd;
-  }
-
   data(chunk: Uint8Array): void {
     this.#receivedData = true;
     this.connection.receive(chunk);
