@@ -2,6 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import asc from "assemblyscript/asc";
+import binaryen from "assemblyscript/binaryen";
 import { PAGES } from "../../wasm/overlay/layout.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -18,6 +19,27 @@ export const kernelHome = (name: string): string => `${homes[name] ?? name}/gen`
 export const kernels = readdirSync(join(root, "wasm"))
   .filter((name) => existsSync(join(root, "wasm", name, "index.ts")))
   .sort();
+
+/** Kernels that call many small functions for each item. */
+const inlinedKernels: readonly string[] = ["overlay"];
+/** In expressions. asc's own limit is fixed, and far lower. */
+const MAX_INLINED_SIZE = 1000;
+
+/** The native build's compiler for WebAssembly inlines nothing, and its calls are costly. */
+function inlineCalls(code: Uint8Array, simd: boolean): Uint8Array {
+  const { Features } = binaryen;
+  const scalar = Features.Atomics | Features.BulkMemory | Features.BulkMemoryOpt | Features.SignExt;
+  const module = binaryen.readBinary(code);
+  module.setFeatures(simd ? scalar | Features.SIMD128 : scalar);
+  binaryen.setOptimizeLevel(3);
+  binaryen.setShrinkLevel(0);
+  binaryen.setFlexibleInlineMaxSize(MAX_INLINED_SIZE);
+  binaryen.setAllowInliningFunctionsWithLoops(true);
+  module.optimize();
+  const inlined = module.emitBinary();
+  module.dispose();
+  return inlined;
+}
 
 /**
  * Throws if compilation fails, or if the kernel imports anything but memory.
@@ -63,7 +85,7 @@ async function compileKernel(name: string, simd: boolean): Promise<Uint8Array> {
     throw new Error(
       `wasm/${name} imports ${stray.join(", ")}; a kernel may import nothing but memory`,
     );
-  return built.wasm;
+  return inlinedKernels.includes(name) ? inlineCalls(built.wasm, simd) : built.wasm;
 }
 
 /** A kernel's builds in base64: with SIMD, then without it if that differs. */

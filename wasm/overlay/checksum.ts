@@ -2,7 +2,8 @@
 // odd last byte is padded with zero.
 //
 // The native build's compiler stores every assigned local to the stack, so the sums are long
-// expressions of inlined functions.
+// expressions of inlined functions, whose offsets are constants.
+import { copyBlock } from "./blocks";
 
 const IPV4_HEADER_BYTES = 20;
 
@@ -28,11 +29,23 @@ function lanesOf32Bytes(at: i32): v128 {
 }
 
 function lanesOf64Bytes(at: i32): v128 {
-  return i32x4.add(lanesOf32Bytes(at), lanesOf32Bytes(at + 32));
+  return i32x4.add(
+    i32x4.add(pairs(v128.load(at)), pairs(v128.load(at, 16))),
+    i32x4.add(pairs(v128.load(at, 32)), pairs(v128.load(at, 48))),
+  );
 }
 
 function lanesOf128Bytes(at: i32): v128 {
-  return i32x4.add(lanesOf64Bytes(at), lanesOf64Bytes(at + 64));
+  return i32x4.add(
+    i32x4.add(
+      i32x4.add(pairs(v128.load(at)), pairs(v128.load(at, 16))),
+      i32x4.add(pairs(v128.load(at, 32)), pairs(v128.load(at, 48))),
+    ),
+    i32x4.add(
+      i32x4.add(pairs(v128.load(at, 64)), pairs(v128.load(at, 80))),
+      i32x4.add(pairs(v128.load(at, 96)), pairs(v128.load(at, 112))),
+    ),
+  );
 }
 
 function sumOf8Bytes(at: i32): u64 {
@@ -72,54 +85,36 @@ export function sum(at: i32, length: i32): u32 {
   return fold(added);
 }
 
-/** Copies and sums a range in one pass, which is as fast as either alone. */
+function copy128Bytes(to: i32, at: i32): void {
+  v128.store(to, v128.load(at, 0), 0);
+  v128.store(to, v128.load(at, 16), 16);
+  v128.store(to, v128.load(at, 32), 32);
+  v128.store(to, v128.load(at, 48), 48);
+  v128.store(to, v128.load(at, 64), 64);
+  v128.store(to, v128.load(at, 80), 80);
+  v128.store(to, v128.load(at, 96), 96);
+  v128.store(to, v128.load(at, 112), 112);
+}
+
+/**
+ * Copies and sums a range. `to` may overlap it if it is at least 16 bytes lower. Each block is
+ * loaded twice, which costs less than a local would.
+ */
 export function copySum(to: i32, at: i32, length: i32): u32 {
-  let added: u64 = 0;
-  if (ASC_FEATURE_SIMD) {
-    let lanes = i32x4.splat(0);
-    let others = i32x4.splat(0);
-    for (const end = at + (length & ~63); at < end; at += 64) {
-      const a = v128.load(at);
-      const b = v128.load(at, 16);
-      const c = v128.load(at, 32);
-      const d = v128.load(at, 48);
-      v128.store(to, a);
-      v128.store(to, b, 16);
-      v128.store(to, c, 32);
-      v128.store(to, d, 48);
-      lanes = i32x4.add(lanes, i32x4.add(pairs(a), pairs(b)));
-      others = i32x4.add(others, i32x4.add(pairs(c), pairs(d)));
-      to += 64;
-    }
-    for (const end = at + (length & 48); at < end; at += 16) {
-      const a = v128.load(at);
-      v128.store(to, a);
-      lanes = i32x4.add(lanes, pairs(a));
-      to += 16;
-    }
-    added = total(i32x4.add(lanes, others));
-    length &= 15;
+  if (!ASC_FEATURE_SIMD || length < 128) {
+    const added = sum(at, length);
+    memory.copy(to, at, length);
+    return added;
   }
-  while (length >= 4) {
-    const word = load<u32>(at);
-    store<u32>(to, word);
-    added += word;
-    at += 4;
-    to += 4;
-    length -= 4;
+  let lanes = i32x4.splat(0);
+  for (const end = at + (length & ~127); at < end; at += 128) {
+    lanes = i32x4.add(lanes, lanesOf128Bytes(at));
+    copy128Bytes(to, at);
+    to += 128;
   }
-  if (length >= 2) {
-    const word = load<u16>(at);
-    store<u16>(to, word);
-    added += word;
-    at += 2;
-    to += 2;
-    length -= 2;
-  }
-  if (length > 0) {
-    const byte = load<u8>(at);
-    store<u8>(to, byte);
-    added += byte;
-  }
-  return fold(added);
+  length &= 127;
+  const rest = sum(at, length);
+  for (let i = 0; i < length - 16; i += 16) copyBlock(to + i, at + i);
+  if (length > 0) copyBlock(to + length - 16, at + length - 16);
+  return fold(total(lanes) + rest);
 }

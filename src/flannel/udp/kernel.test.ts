@@ -12,8 +12,10 @@ import { OverlayMemory } from "./memory.ts";
 import {
   arbitraryReceiveBatch,
   arbitraryTunRead,
+  buildPacket,
   runReceivePath,
   runSendPath,
+  tcp,
 } from "./testing/packets.ts";
 
 const EVERYTHING = L.OFFLOAD_HEADER | L.OFFLOAD_SEGMENT | L.OFFLOAD_DATAGRAMS;
@@ -66,6 +68,21 @@ describe.each([
       ),
       runs,
     );
+  });
+
+  test("segments of any size are right when their headers have used up the headroom", () => {
+    const payload = Buffer.from(Array.from({ length: 30_000 }, (_, i) => i % 251));
+    const fields = { v6: false, protocol: 6, hops: 64, fragment: 0x4000, id: 0, options: 0 };
+    const source = Uint8Array.of(10, 9, 1, 2);
+    const destination = Uint8Array.of(10, 9, 2, 2);
+    const content = tcp(1, 1, 0x10, payload, 0);
+    const packet = buildPacket({ ...fields, source, destination, content }, true);
+    ours.offload = theirs.offload = EVERYTHING;
+    for (let size = 120; size < 280; size++) {
+      const virtio = Buffer.from([1, 1, 40, 0, size & 255, size >> 8, 20, 0, 16, 0]);
+      const sent = runSendPath(ours.memory, kernel, EVERYTHING, [{ virtio, packet }]);
+      expect(sent).toEqual(runSendPath(theirs.memory, reference, EVERYTHING, [{ virtio, packet }]));
+    }
   });
 
   test("writes the same as its twin in TypeScript, for any datagrams of the socket", () => {
