@@ -1,5 +1,7 @@
 // The schemas of built-in types, for a custom resource that embeds one.
+import { isRequired } from "../api/openapi/annotations.ts";
 import { allMessages, type FieldSchema, type MessageSchema } from "../api/schema.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { checkArgument, nearestName } from "./check-arguments.ts";
 import type { JsonSchema } from "./schema-values.ts";
 
@@ -79,7 +81,9 @@ function messageSchemaOf(message: MessageSchema, parents: readonly MessageSchema
     : {};
   for (const field of message.jsonFields)
     properties[field.json] = fieldSchema(field, [...parents, message]);
-  const required = message.jsonFields.filter((field) => field.required).map(({ json }) => json);
+  const required = message.jsonFields
+    .filter((field) => isRequired(message.name, field, DEFAULT_VERSION))
+    .map(({ json }) => json);
   return {
     type: "object",
     properties,

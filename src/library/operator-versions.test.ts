@@ -292,6 +292,12 @@ test("a missing permission fails the test, and the error says what to declare", 
   await client.in("v1/Secret").list();
 });
 
+test("manifestsOf refuses a misspelled webhook, and two for one kind", () => {
+  const misspelled = { of: v1, validat() {}, async reconcile() {} };
+  expect(() => manifestsOf(misspelled, identity)).toThrow("did you mean validate?");
+  expect(() => manifestsOf([guarded, guarded], identity)).toThrow("two operators have the webhook");
+});
+
 test("the rules grant only what the definition needs", () => {
   const operator = { ...guarded, namespace: "team", owns: [builtin("apps/v1/Deployment")] };
   const rules = manifestsOf(operator, identity).items.flatMap((item) =>

@@ -10,6 +10,7 @@ import type { Webhook } from "../installation.ts";
 import type { Stored } from "../object-types.ts";
 import { editable } from "../results.ts";
 import type { AdmissionTools, Operator } from "./definition.ts";
+import { missingPermissionOf } from "./permissions.ts";
 
 type Verdict = Omit<AdmissionResponse, "uid">;
 
@@ -43,7 +44,7 @@ async function validated(
   tools: AdmissionTools<KubeObject>,
 ): Promise<Verdict> {
   const result = await operator.validate!(object, tools);
-  const problems = [result ?? []].flat();
+  const problems = [result ?? []].flat().filter((problem) => problem !== "");
   if (problems.length === 0) return { allowed: true };
   if (!problems.every((problem) => typeof problem === "string"))
     throw new TypeError("it must return nothing to accept the object, or strings that say why not");
@@ -90,9 +91,10 @@ export const admissionWebhook =
         kind: operator.of.kind,
         name: object.metadata.name,
       });
+      const cause = missingPermissionOf(error, client, operator) ?? error;
       verdict = {
         allowed: false,
-        status: { metadata: {}, code: 500, message: `${hook} failed: ${error}` },
+        status: { metadata: {}, code: 500, message: `${hook} failed: ${cause}` },
       };
     }
     const response = { uid: request.uid, ...verdict, warnings };

@@ -214,8 +214,12 @@ function checkReconciledKind(of: Collection & CacheLimits, hasFinalizer: boolean
     );
 }
 
-export function checkPermissions({ permissions = [] }: Operator<KubeObject>): void {
-  for (const permission of permissions) {
+/** Stricter than `checkOperator`, because a misspelled `validate` would deploy no webhook. */
+export function checkDeployable(operator: Operator<KubeObject>): void {
+  if (operator && isPlain(operator))
+    checkOptions("manifestsOf", operator, { ...operatorRules(), isClosed: true });
+  checkOperator(operator);
+  for (const permission of operator.permissions ?? []) {
     checkOptions<Permission>("permissions", permission, {
       types: {
         of: "object",

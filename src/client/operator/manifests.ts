@@ -10,7 +10,7 @@ import { fnv32a } from "../../api/rules/hash.ts";
 import { checkArgument, checkOptions, type OptionRules } from "../check-arguments.ts";
 import { type CustomResource, versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
-import { checkOperator, checkPermissions, type Operator } from "./definition.ts";
+import { checkDeployable, type Operator } from "./definition.ts";
 import {
   CERTIFICATE_DIRECTORY,
   clusterNameOf,
@@ -77,6 +77,16 @@ function settingsOf(options: OperatorManifestOptions): Settings {
   const [problem] = dns1123Label(settings.namespace);
   if (problem) throw new TypeError(`manifestsOf: namespace: ${problem}`);
   return settings;
+}
+
+function checkOperators(operators: Operators): void {
+  if (operators.length === 0) throw new TypeError("manifestsOf: pass at least one operator");
+  for (const operator of operators) checkDeployable(operator);
+  const paths = operators.flatMap((operator) =>
+    hooksOf(operator).flatMap((hook) => (hook === "convert" ? [] : pathOf(operator, hook))),
+  );
+  const repeated = paths.find((path, i) => paths.indexOf(path) < i);
+  if (repeated) throw new TypeError(`manifestsOf: two operators have the webhook ${repeated}`);
 }
 
 const clientConfigOf = (operator: Operator<KubeObject>, hook: Hook, settings: Settings) => ({
@@ -274,10 +284,7 @@ export function manifestsOf<T extends KubeObject>(
   options: OperatorManifestOptions,
 ): OperatorManifests {
   const operators = [operator].flat() as Operators;
-  for (const each of operators) {
-    checkOperator(each);
-    checkPermissions(each);
-  }
+  checkOperators(operators);
   const settings = settingsOf(options);
   const { name, namespace, certificateSecret } = settings;
   const hasWebhooks = operators.some((each) => hooksOf(each).length > 0);

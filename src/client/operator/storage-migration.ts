@@ -40,16 +40,20 @@ async function rewriteAll(
   signal: AbortSignal,
 ): Promise<void> {
   const target = { group: of.group, version: of.version, resource: of.resource };
+  // All names come first, because a continue token expires after a few minutes.
+  const objects: { name: string; namespace: string | undefined }[] = [];
   let next: string | undefined;
   do {
     const { items, metadata } = await transport.list(target, { limit: PAGE_SIZE, continue: next });
-    for (const { name = "", namespace } of items.map((item) => item.metadata)) {
-      if (signal.aborted) return;
-      // The API server writes an unchanged object if its stored form differs.
-      await transport.patch({ ...target, namespace, name }, "merge", {}).catch(ignoreNotFound);
-    }
+    for (const { name = "", namespace } of items.map((item) => item.metadata))
+      objects.push({ name, namespace });
     next = metadata.continue;
-  } while (next);
+  } while (next && !signal.aborted);
+  for (const object of objects) {
+    if (signal.aborted) return;
+    // The API server writes an unchanged object if its stored form differs.
+    await transport.patch({ ...target, ...object }, "merge", {}).catch(ignoreNotFound);
+  }
 }
 
 /** Runs until the signal aborts. */

@@ -18,6 +18,7 @@ import {
   waitFor,
   waitForDeletion,
 } from "../../../src/client/mod.ts";
+import { renewedFiles } from "../../../src/client/operator/certificates.ts";
 import { EARLIER_GUIDE } from "../../../src/testing/guide-files.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { ok, TestCluster, until } from "../support/cluster.ts";
@@ -106,6 +107,17 @@ async function live(platform: Platform): Promise<void> {
   await platform.restart();
   await say(v2, "restarted");
 
+  const secrets = admin.in("v1/Secret");
+  await secrets.patch(`${NAME}-webhooks`, "merge", { data: null });
+  await waitFor(
+    admin,
+    "v1/Secret",
+    `${NAME}-webhooks`,
+    ({ data }) => data !== undefined,
+    patiently,
+  );
+  await say(v2, "new certificate");
+
   await deploy(platform, "moved", twoReplicas);
   await waitFor(
     admin,
@@ -116,7 +128,15 @@ async function live(platform: Platform): Promise<void> {
   );
   await say(v2, "stored as v2");
 
-  await deploy(platform, "retired", { "resource.ts": [/ {2}previous: \{.*?\n {2}\},\n/s, ""] });
+  const files = renewedFiles([], `${NAME}-webhooks.default.svc`, Date.now());
+  await secrets.create({
+    metadata: { name: "issued" },
+    stringData: JSON.parse(JSON.stringify(files)),
+  });
+  await deploy(platform, "retired", {
+    "manifests.ts": ["image:", 'certificateSecret: "issued", image:'],
+    "resource.ts": [/ {2}previous: \{.*?\n {2}\},\n/s, ""],
+  });
   await say(v2, "without v1");
   const isMigrated = (object: Greeting): boolean =>
     !JSON.stringify(object).includes("example.com/v1");
