@@ -116,7 +116,7 @@ test("an expired or damaged certificate and a replaced bundle are repaired", asy
   await eventually(() => expectTrusted(cluster, replica));
 });
 
-test("a mounted certificate is reloaded, and its CA joins the bundles", async () => {
+test("a mounted certificate is reloaded, and its CA replaces the old one after a while", async () => {
   await using cluster = await Cluster.start();
   const manifests = manifestsOf(operator, { ...options, certificateSecret: "issued" });
   expect(JSON.stringify(manifests)).not.toContain('"secrets"');
@@ -134,6 +134,13 @@ test("a mounted certificate is reloaded, and its CA joins the bundles", async ()
   await cluster.clock.advance(MINUTE);
   await eventually(() => expect(replica.served).toHaveLength(2));
   await expectTrusted(cluster, replica, { served: replica.served.slice(0, 1) });
+  await cluster.clock.advance(11 * MINUTE);
+  await eventually(async () =>
+    expect((await bundlesOf(cluster)).map((bundle) => certificatesIn(bundle).length)).toEqual([
+      1, 1, 1,
+    ]),
+  );
+  await expectTrusted(cluster, replica);
 });
 
 const getter = (address: string) => async (path: string) => {

@@ -51,7 +51,8 @@ interface Certificate {
   readonly pair: KeyPair;
   /** What to serve until the bundles are current. */
   readonly trusted: KeyPair;
-  bundle(current: string): string;
+  /** The CAs that the bundles must have, in PEM. */
+  readonly cas: string;
 }
 
 export interface KeeperOptions extends Identity {
@@ -67,6 +68,8 @@ export class CertificateKeeper implements AsyncDisposable {
   readonly #queue: WorkQueue;
   readonly #secret: Informer<Secret> | undefined;
   readonly #callers = new Map<Informer<Caller>, Collection>();
+  /** Since when each bundle has had its content. */
+  readonly #bundles = new Map<string, { text: string; since: number }>();
   #isServing = false;
   #isSettled = false;
   #problem: string | undefined = "the webhooks have no certificate yet";
@@ -116,11 +119,11 @@ export class CertificateKeeper implements AsyncDisposable {
     if (this.#secret?.hasSynced === false) return;
     try {
       const { directory, serve } = this.#options;
-      const { pair, trusted, bundle } = await (directory ? this.#mounted(directory) : this.#own());
+      const { pair, trusted, cas } = await (directory ? this.#mounted(directory) : this.#own());
       if (!this.#isServing) await serve(trusted);
       this.#isServing = true;
       for (const [informer, of] of this.#callers)
-        for (const caller of informer.lister.list()) await this.#inject(of, caller, bundle);
+        for (const caller of informer.lister.list()) await this.#inject(of, caller, cas);
       if (![...this.#callers.keys()].every(({ hasSynced }) => hasSynced)) return;
       await serve(pair);
       this.#problem = undefined;
@@ -143,7 +146,7 @@ export class CertificateKeeper implements AsyncDisposable {
       if (error.code === "ENOENT") return "";
       throw error;
     });
-    return { pair, trusted: pair, bundle: (current) => bundleWith(ca, current) };
+    return { pair, trusted: pair, cas: ca };
   }
 
   async #own(): Promise<Certificate> {
@@ -172,16 +175,16 @@ export class CertificateKeeper implements AsyncDisposable {
     return {
       pair: credentialToServe(credentials, now),
       trusted: credentials.at(-1)!,
-      bundle: () => credentials.map(({ ca }) => ca).join(""),
+      cas: credentials.map(({ ca }) => ca).join(""),
     };
   }
 
-  async #inject(of: Collection, caller: Caller, bundle: Certificate["bundle"]): Promise<void> {
+  async #inject(of: Collection, caller: Caller, cas: string): Promise<void> {
     const changes = clientConfigsOf(caller).flatMap(([path, config]) => {
       const { name, namespace } = config?.service ?? {};
       if (name !== serviceNameOf(this.#options) || namespace !== this.#options.namespace) return [];
       const current = decoded(config!.caBundle);
-      const wanted = bundle(current);
+      const wanted = bundleWith(cas, current, this.#ageOf(caller.metadata.uid + path, current));
       return wanted === current
         ? []
         : [{ op: "add", path: `${path}/caBundle`, value: encoded(wanted) }];
@@ -194,6 +197,12 @@ export class CertificateKeeper implements AsyncDisposable {
       await this.#patch(of, patched, [
         { op: "add", path: "/metadata/managedFields", value: others },
       ]);
+  }
+
+  #ageOf(key: string, text: string): number {
+    const now = this.#client.environment.clock.elapsed();
+    if (this.#bundles.get(key)?.text !== text) this.#bundles.set(key, { text, since: now });
+    return now - this.#bundles.get(key)!.since;
   }
 
   #patch(of: Collection, { metadata }: Caller, changes: object[]): Promise<Caller> {

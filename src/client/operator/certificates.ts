@@ -80,13 +80,16 @@ export const credentialToServe = (all: readonly Credential[], now: number): Cred
   all.find(({ issuedAt }) => now - issuedAt >= PROPAGATION) ?? all.at(-1)!;
 
 /**
- * A bundle that has the CAs of a mounted certificate. It keeps as many others, because the replicas
- * do not see a new certificate at the same moment.
+ * A bundle with the wanted CAs. It keeps others for a while, because the replicas do not see a new
+ * certificate at the same moment. Without wanted CAs, another program sets the bundle.
+ * @param age for how many milliseconds `current` has not changed
  */
-export function bundleWith(mounted: string, current: string): string {
-  const wanted = certificatesIn(mounted);
+export function bundleWith(cas: string, current: string, age: number): string {
+  const wanted = certificatesIn(cas);
   const present = certificatesIn(current);
-  if (wanted.every((ca) => present.includes(ca))) return current;
-  const others = present.filter((ca) => !wanted.includes(ca)).slice(0, wanted.length + 1);
-  return `${[...wanted, ...others].join("\n")}\n`;
+  const others = present.filter((ca) => !wanted.includes(ca));
+  const isComplete = wanted.every((ca) => present.includes(ca));
+  const keepsOthers = wanted.length === 0 || age < PROPAGATION;
+  if (isComplete && (keepsOthers || others.length === 0)) return current;
+  return `${[...wanted, ...(isComplete ? [] : others)].join("\n")}\n`;
 }

@@ -19,6 +19,7 @@ import {
   waitForDeletion,
 } from "../../../src/client/mod.ts";
 import { renewedFiles } from "../../../src/client/operator/certificates.ts";
+import { certificatesIn } from "../../../src/platform/crypto/certificate.ts";
 import { EARLIER_GUIDE } from "../../../src/testing/guide-files.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { ok, TestCluster, until } from "../support/cluster.ts";
@@ -109,13 +110,10 @@ async function live(platform: Platform): Promise<void> {
 
   const secrets = admin.in("v1/Secret");
   await secrets.patch(`${NAME}-webhooks`, "merge", { data: null });
-  await waitFor(
-    admin,
-    "v1/Secret",
-    `${NAME}-webhooks`,
-    ({ data }) => data !== undefined,
-    patiently,
-  );
+  await until("both CAs", async () => {
+    const { spec } = await admin.in(CRD).get("greetings.example.com");
+    return certificatesIn(atob(spec.conversion!.webhook!.clientConfig!.caBundle!)).length === 2;
+  });
   await say(v2, "new certificate");
 
   await deploy(platform, "moved", twoReplicas);
