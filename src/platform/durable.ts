@@ -9,7 +9,6 @@ import {
   fsyncSync as nodeFsyncSync,
   openSync,
 } from "node:fs";
-import type { FileHandle } from "node:fs/promises";
 import { flushDrive } from "./darwin/flush.ts";
 import { isLinux } from "./system.ts";
 
@@ -39,19 +38,18 @@ export async function fdatasync(fd: number): Promise<void> {
 }
 
 /** Like `fdatasync`, but also flushes the file's metadata. */
-export async function fsync(file: FileHandle): Promise<void> {
-  await file.sync();
-  flush(file.fd);
+export async function fsync({ fd }: { readonly fd: number }): Promise<void> {
+  await new Promise<void>((resolve, reject) =>
+    nodeFsync(fd, (error) => (error ? reject(error) : resolve())),
+  );
+  flush(fd);
 }
 
 /** Makes a directory's entries durable, on the thread pool. */
 export async function fsyncDirectory(dir: string): Promise<void> {
   const fd = openSync(dir, "r");
   try {
-    await new Promise<void>((resolve, reject) =>
-      nodeFsync(fd, (error) => (error ? reject(error) : resolve())),
-    );
-    flush(fd);
+    await fsync({ fd });
   } finally {
     closeSync(fd);
   }

@@ -5,7 +5,6 @@ import type { StoreMember } from "../../client/etcd/store-client.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { collectSmallHeap } from "../../platform/runtime/memory.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
-import { nextTurn } from "../../platform/time/timers.ts";
 import type { AuthInfo } from "../auth/types.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
@@ -333,11 +332,7 @@ export class Member implements ConsensusHost {
   async snapshot(): Promise<void> {
     this.snapshotTrigger.reset(this.state.index);
     const { meta } = await this.snapshots.save();
-    // Removing a segment blocks for milliseconds, and a large store releases dozens.
-    while (this.#wal.removeSegmentsUpTo(meta.index, 1)) {
-      await nextTurn();
-      if (!this.running) return;
-    }
+    await this.#wal.removeSegmentsUpTo(meta.index);
   }
 
   /** Releases the memory and the WAL segments of compacted history. */

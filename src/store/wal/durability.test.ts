@@ -122,21 +122,22 @@ test("the directory is synced after segments are released, and only then", async
   const wal = await openWithEntry();
   await wal.append([large]);
   disk.takeCalls();
-  wal.removeSegmentsUpTo(0);
+  await wal.removeSegmentsUpTo(0);
   expect(disk.takeCalls()).toEqual([]);
-  wal.removeSegmentsUpTo(1);
+  await wal.removeSegmentsUpTo(1);
   expect(disk.takeCalls()).toEqual(["remove 1-1.wal", "sync wal"]);
 });
 
-test("segments can be released one at a time", async () => {
+test("segments are released in order, each durably, and a new one is synced on the pool", async () => {
   const wal = await openWithEntry();
   await wal.append([large]);
-  await wal.append([{ ...large, index: 3 }]);
   disk.takeCalls();
-  expect(wal.removeSegmentsUpTo(2, 1)).toBe(true);
-  expect(disk.takeCalls()).toEqual(["remove 1-1.wal", "sync wal"]);
-  expect(wal.removeSegmentsUpTo(2, 1)).toBe(false);
-  expect(disk.takeCalls()).toEqual(["remove 2-2.wal", "sync wal"]);
+  const rotation = wal.append([{ ...large, index: 3 }]);
+  expect(disk.takeCalls(["sync"])).toEqual([]);
+  await rotation;
+  disk.takeCalls();
+  await wal.removeSegmentsUpTo(2);
+  expect(disk.takeCalls()).toEqual(["remove 1-1.wal", "sync wal", "remove 2-2.wal", "sync wal"]);
 });
 
 test("closing syncs the end mark and closes all files, once", async () => {
@@ -166,7 +167,7 @@ test("a restart syncs the last segment and drops its cache, and syncs again afte
 test("with unsafeNoFsync nothing that is written is synced, and the end mark waits for the close", async () => {
   const wal = await openWithEntry(true);
   await wal.append([large]);
-  wal.removeSegmentsUpTo(1);
+  await wal.removeSegmentsUpTo(1);
   expect(readEndMark(endMark)).toMatchObject({ frame: 1, index: 0 });
   wal.close();
   expect(readEndMark(endMark)).toMatchObject({ frame: 4, index: 2 });

@@ -197,12 +197,12 @@ test("only the last segment may end in a torn write", () => {
   expect(() => open(dir)).toThrow(`${path}: corrupt at offset 128: checksum of the frame`);
 });
 
-test("a log of format 1 goes on in one new segment, and has that version until the old one is released", () => {
+test("a log of format 1 goes on in one new segment, and has that version until the old one is released", async () => {
   writeSegment({ number: 1, firstIndex: 1, version: 1 }, [1]);
   open(dir).wal.close();
   const { wal } = open(dir);
   expect([wal.version, disk.list(dir)]).toEqual([1, ["1-1.wal", "2-2.wal"]]);
-  wal.removeSegmentsUpTo(1);
+  await wal.removeSegmentsUpTo(1);
   wal.close();
   expect(open(dir, { snapshotIndex: 1 }).wal.version).toBe(2);
 });

@@ -71,7 +71,7 @@ test.each([
   [99, ["3-7.wal"]],
 ])("a snapshot at %d keeps the segments %p", async (index, names) => {
   await writeBatches(dir, [3, 3, 3], { segmentBytes: 4096 });
-  open(dir).wal.removeSegmentsUpTo(index);
+  await open(dir).wal.removeSegmentsUpTo(index);
   expect(disk.list(dir)).toEqual(names);
 });
 
@@ -80,7 +80,7 @@ test("the hard state outlives the segment in which it was written", async () => 
   const voted = { term: 3, vote: 22n, commit: 1 };
   await wal.append([entry(1, filled(3000))], voted);
   await grow(wal, 3000);
-  wal.removeSegmentsUpTo(1);
+  await wal.removeSegmentsUpTo(1);
   wal.close();
   expect(disk.list(dir)).toEqual(["2-2.wal"]);
   expect(open(dir, { snapshotIndex: 1 }).wal.hardState).toEqual(voted);

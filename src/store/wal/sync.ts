@@ -1,6 +1,13 @@
 // Runs fdatasync on the event loop while the disk is fast, and on the thread pool otherwise. A fast
 // disk takes 0.1 ms, and a thread handoff costs as much again, which halves the writes per second.
-import { fdatasync, fdatasyncSync } from "../../platform/durable.ts";
+import {
+  fdatasync,
+  fdatasyncSync,
+  fsync,
+  fsyncDirectory,
+  fsyncSync,
+} from "../../platform/durable.ts";
+import { syncDirectory } from "../../platform/files.ts";
 
 /**
  * If the average fdatasync takes longer than this many milliseconds, syncs move from the event loop
@@ -62,4 +69,28 @@ export class DataSync {
     // whether syncs stay inline.
     this.#average = MAX_INLINE_MILLIS;
   }
+}
+
+/**
+ * Steps that yield each descriptor, or each directory's path, that must be durable before they go
+ * on. A failed sync is thrown into them.
+ */
+export type Syncs = Generator<number | string, void>;
+
+export function syncHere(steps: Syncs): void {
+  for (const target of steps) {
+    try {
+      if (typeof target === "number") fsyncSync(target);
+      else syncDirectory(target);
+    } catch (error) {
+      steps.throw(error);
+    }
+  }
+}
+
+export async function syncOnPool(steps: Syncs): Promise<void> {
+  for (const target of steps)
+    await (typeof target === "number" ? fsync({ fd: target }) : fsyncDirectory(target)).catch(
+      (error: unknown) => steps.throw(error),
+    );
 }

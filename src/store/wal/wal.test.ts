@@ -171,9 +171,9 @@ test("segments are released once a snapshot covers them, and not before", async 
   const dir = await written([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1], 4096);
   const before = files(dir).length;
   const { wal } = open(dir, { segmentBytes: 4096 });
-  wal.removeSegmentsUpTo(0);
+  await wal.removeSegmentsUpTo(0);
   expect(files(dir)).toHaveLength(before);
-  wal.removeSegmentsUpTo(6);
+  await wal.removeSegmentsUpTo(6);
   expect(files(dir).length).toBeLessThan(before);
   wal.close();
   const { wal: reopened, entries } = open(dir, { snapshotIndex: 6 });

@@ -11,8 +11,9 @@ import {
   rmSync,
   writeSync,
 } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { fsyncSync } from "../../platform/durable.ts";
+import { fsyncDirectory, fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { describeLostEnd, EndMarkWriter, readEndMark } from "./end-mark.ts";
 import { isNoSpace, preallocate } from "./files.ts";
@@ -30,7 +31,7 @@ import {
 import { type LogVisitor, readLog } from "./read.ts";
 import { listSegments, type Segment, saveTail, segmentAt, syncAndDropCache } from "./segments.ts";
 import { SpareSegment } from "./spare.ts";
-import { DataSync } from "./sync.ts";
+import { DataSync, type Syncs, syncHere, syncOnPool } from "./sync.ts";
 
 export interface WalOptions {
   /** The size at which segments are rotated. Default 16 MiB. */
@@ -93,6 +94,7 @@ export class Wal {
   #reserved: number;
   #nextFrame: number;
   #lastIndex: number;
+  #removals: Promise<void> = Promise.resolve();
   #fatalError: WalError | undefined;
 
   private constructor(dir: string, options: WalOptions) {
@@ -114,7 +116,7 @@ export class Wal {
       this.#end = this.#reserved = 0;
       this.#nextFrame = 1;
       if (hardState) this.#hardState = hardState;
-      this.#openSegment(1, base ? [base] : []);
+      syncHere(this.#openSegment(1, base ? [base] : []));
       if (base) this.#lastIndex = base.index;
       return;
     }
@@ -142,7 +144,7 @@ export class Wal {
     // The snapshot is ahead of the log after a crash between installing it and resetting the log.
     if (lastIndex < options.snapshotIndex)
       this.resetToSnapshot(options.snapshotIndex, this.#hardState);
-    else if (version < FORMAT_VERSION) this.#rotate();
+    else if (version < FORMAT_VERSION) syncHere(this.#rotate());
   }
 
   /**
@@ -179,7 +181,7 @@ export class Wal {
     if (this.#fatalError) throw this.#fatalError;
     this.#lastIndex = index;
     this.#hardState = hardState;
-    this.#rotate();
+    syncHere(this.#rotate());
     this.#remove(this.#segments.length - 1);
   }
 
@@ -194,7 +196,10 @@ export class Wal {
     }
     let body = hardState ? 64 : 0;
     for (const e of entries) body += e.data.length + 32;
-    this.#ensureSpace(frameBytes(body));
+    const size = frameBytes(body);
+    if (this.#end + size > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER_SIZE + 64)
+      await syncOnPool(this.#rotate());
+    this.#ensureSpace(size);
     const bytes = encodeFrame(this.#nextFrame, entries, hardState);
     this.#write(bytes, this.#end);
     if (this.#usesFsync) await this.#syncData();
@@ -213,16 +218,23 @@ export class Wal {
       this.#spare.prepare();
   }
 
-  /**
-   * Removes the segments that hold nothing but entries up to this index, but at most `limit`.
-   * Returns whether such segments remain.
-   */
-  removeSegmentsUpTo(index: number, limit: number = Number.POSITIVE_INFINITY): boolean {
-    const kept = this.#segments.findIndex(
-      (_, i) => (this.#segments[i + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) > index + 1,
-    );
-    this.#remove(Math.min(kept, limit));
-    return kept > limit;
+  /** Removes the segments that hold nothing but entries up to this index, on the thread pool. */
+  removeSegmentsUpTo(index: number): Promise<void> {
+    const removal = this.#removals.then(async () => {
+      while (
+        this.#fd >= 0 &&
+        (this.#segments[1]?.firstIndex ?? Number.POSITIVE_INFINITY) <= index + 1
+      ) {
+        // It stays listed until it is gone, so that a reset removes no later one before it.
+        const oldest = this.#segments[0]!;
+        await rm(oldest.path, { force: true });
+        if (this.#usesFsync) await fsyncDirectory(this.#dir);
+        if (this.#segments[0] === oldest) this.#segments.shift();
+      }
+    });
+    // The caller gets the error.
+    this.#removals = removal.catch(() => {});
+    return removal;
   }
 
   /** Removes the oldest segments. */
@@ -243,8 +255,8 @@ export class Wal {
   }
 
   /** After `close`, resolves when the background writes have ended and the disk is free. */
-  idle(): Promise<void> {
-    return this.#spare.idle();
+  async idle(): Promise<void> {
+    await Promise.all([this.#spare.idle(), this.#removals]);
   }
 
   #markEnd(): void {
@@ -296,8 +308,6 @@ export class Wal {
   }
 
   #ensureSpace(bytes: number): void {
-    if (this.#end + bytes > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER_SIZE + 64)
-      this.#rotate();
     if (this.#end + bytes <= this.#reserved) return;
     let reserveBytes = Math.min(Math.max(this.#end, FIRST_RESERVE), MAX_RESERVE);
     reserveBytes = Math.max(bytes, Math.min(reserveBytes, this.#segmentBytes - this.#end));
@@ -310,9 +320,9 @@ export class Wal {
     this.#reserved = this.#end + reserveBytes;
   }
 
-  #rotate(): void {
+  *#rotate(): Syncs {
     const previous = { fd: this.#fd, end: this.#end };
-    this.#openSegment(this.#segments.at(-1)!.number + 1);
+    yield* this.#openSegment(this.#segments.at(-1)!.number + 1);
     // Release the unused space. If a crash prevents that, the segment ends in zeros.
     try {
       ftruncateSync(previous.fd, previous.end);
@@ -322,7 +332,7 @@ export class Wal {
   }
 
   /** Writes a temporary file and renames it, so that a segment always has its header. */
-  #openSegment(number: number, entries: readonly Entry[] = []): void {
+  *#openSegment(number: number, entries: readonly Entry[] = []): Syncs {
     const firstIndex = this.#lastIndex + 1;
     const segment = segmentAt(this.#dir, number, firstIndex);
     const { path } = segment;
@@ -343,10 +353,10 @@ export class Wal {
       if (!spare) reserved = this.#reserveFirst(fd, path);
       writeSync(fd, header, 0, header.length, 0);
       writeSync(fd, state, 0, state.length, header.length);
-      if (this.#usesFsync) fsyncSync(fd);
+      if (this.#usesFsync) yield fd;
       renameSync(temporary, path);
       isRenamed = true;
-      if (this.#usesFsync) syncDirectory(this.#dir);
+      if (this.#usesFsync) yield this.#dir;
     } catch (error) {
       if (fd >= 0) closeSync(fd);
       rmSync(temporary, { force: true });
