@@ -256,6 +256,12 @@ describe("history", () => {
     expect([history(quiet).length, history(busy).length]).toEqual([2, 2]);
   });
 
+  test("has 128 MiB by default", () => {
+    const b = watchCache();
+    for (let i = 0; i < 200; i++) write(b, "a/x", "n", 0, 2 ** 20);
+    expect(history(b)).toHaveLength(128);
+  });
+
   test("counts the object that a deletion keeps", () => {
     const b = new WatchCache("pods", {}, new HistoryBudget(100));
     for (let i = 0; i < 10; i++) write(b, `a/${i}`, "n", 0, 50);
