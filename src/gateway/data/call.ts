@@ -353,7 +353,8 @@ export class RequestHandler implements Destination, CompletedRequest {
       return void this.onComplete(0, error);
     }
     const body = Buffer.from(`${text}\n`);
-    const isHead = this.request.method === "HEAD";
+    // A request that could not be read has its method only in the fields.
+    const isHead = (this.request.method || fieldValue(this.#fields, ":method")) === "HEAD";
     exchange.sendHeaders(
       this.rewriteResponseHeaders([
         ":status",

@@ -793,3 +793,10 @@ describe("endpoints", () => {
     expect(await isOpen()).toBe(false);
   });
 });
+
+test("a HEAD request with an invalid path gets 400 without a body over HTTP/2", async () => {
+  const { url } = await open([echo()]);
+  const { head, body } = await overHttp2(url, { ":method": "HEAD", ":path": "/..%5cx/" });
+  expect(Number(head[":status"])).toBe(400);
+  expect(body).toBe("");
+});
