@@ -31,8 +31,20 @@ function threadCpu(): number {
   return (user + system) / 1000;
 }
 
+/** Returns whether it succeeded. A full disk ends the profile, and not the process. */
+function append(file: string, text: string): boolean {
+  try {
+    appendFileSync(file, text);
+    return true;
+  } catch (error) {
+    console.error(`kubun: cannot write KUBUN_PROFILE: ${(error as Error).message}`);
+    return false;
+  }
+}
+
 /** Appends a `ProfileWindow` in JSON to the file every two seconds, until the process ends. */
 export function profileTurns(file: string): void {
+  if (!append(file, "")) process.exit(2);
   const session = new Session();
   session.connect();
   session.post("Profiler.enable");
@@ -53,11 +65,12 @@ export function profileTurns(file: string): void {
     session.post("Profiler.stop", (error, result) => {
       if (error) throw error;
       const line: ProfileWindow = { ...window, profile: result.profile };
-      appendFileSync(file, `${JSON.stringify(line)}\n`);
+      if (append(file, `${JSON.stringify(line)}\n`)) session.post("Profiler.start");
+      else clearInterval(timer);
     });
-    session.post("Profiler.start");
     windowStart = performance.now();
     last = { at: windowStart, cpu: threadCpu() };
   };
-  setInterval(check, INTERVAL).unref();
+  const timer = setInterval(check, INTERVAL);
+  timer.unref();
 }
