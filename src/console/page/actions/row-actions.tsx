@@ -4,6 +4,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { useObject } from "../client/objects.ts";
+import { usePermissions } from "../client/permissions.ts";
 import type { Row } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel, keyName } from "../ui/keys.ts";
@@ -27,6 +28,9 @@ function Menu({
 }: Omit<Props, "action"> & { object: KubeObject; onSelect(action: Action): void }) {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current!.showModal(), []);
+  const shortcuts = shortcutsOf(kind, row.namespace, row.name);
+  const needed = shortcuts.flatMap(({ permission }) => permission ?? []);
+  const forbidden = usePermissions(kind, needed, row.namespace, row.name);
   const onKeyDown = (event: KeyboardEvent) => {
     const entries = [...dialog.current!.querySelectorAll<HTMLElement>("[data-key]")];
     const entry = entries.find(({ dataset }) => dataset.key === keyLabel(keyName(event)));
@@ -43,11 +47,17 @@ function Menu({
       onKeyDown={onKeyDown}
     >
       <h2 id="row-menu">{row.name}</h2>
-      {shortcutsOf(kind, row.namespace, row.name).map(({ key, title, link }) => (
-        <a key={key} class="button" href={link} data-key={keyLabel(key)}>
-          {title}
-        </a>
-      ))}
+      {shortcuts.map(({ key, title, link, permission }) =>
+        permission && forbidden(permission) ? (
+          <button key={key} type="button" disabled title={forbidden(permission)}>
+            {title}
+          </button>
+        ) : (
+          <a key={key} class="button" href={link} data-key={keyLabel(key)}>
+            {title}
+          </a>
+        ),
+      )}
       <ActionButtons kind={kind} object={object} onSelect={onSelect} />
       <button type="button" onClick={close}>
         Cancel

@@ -1,5 +1,6 @@
 // Keyboard shortcuts that open an object's tab, from a list row or from the object's page. The key
 // bindings match k9s.
+import type { Permission } from "../client/permissions.ts";
 import type { Kind } from "../model/kind.ts";
 import { linkTo, withQuery } from "../ui/route.ts";
 
@@ -20,6 +21,7 @@ interface Shortcut {
   query?: Record<string, string>;
   /** The kinds that have this shortcut. Defaults to all. */
   kinds?: readonly string[];
+  permission?: Permission;
 }
 
 const shortcuts: readonly Shortcut[] = [
@@ -31,8 +33,14 @@ const shortcuts: readonly Shortcut[] = [
     query: { previous: "1" },
     kinds: ["pods", ...workloadKinds],
   },
-  { key: "s", title: "Shell", tab: "terminal", kinds: ["pods"] },
-  { key: "e", title: "Edit", tab: "yaml", query: { edit: "1" } },
+  {
+    key: "s",
+    title: "Shell",
+    tab: "terminal",
+    kinds: ["pods"],
+    permission: { verb: "create", subresource: "exec" },
+  },
+  { key: "e", title: "Edit", tab: "yaml", query: { edit: "1" }, permission: { verb: "update" } },
 ];
 
 export const shortcutsOf = (

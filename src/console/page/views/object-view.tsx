@@ -5,6 +5,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { isSimulatedPod } from "../../../api/rules/simulated.ts";
 import { Actions } from "../actions/actions.tsx";
 import { followShortcut, workloadKinds } from "../actions/shortcuts.ts";
+import { useAccess } from "../client/access.ts";
 import { useObject } from "../client/objects.ts";
 import { type Permission, usePermissions } from "../client/permissions.ts";
 import { backend } from "../model/backend.ts";
@@ -102,8 +103,13 @@ export function ObjectView({
   const selectedNamespace = useNamespace();
   const now = useNow();
   useKeys((key) => followShortcut(key, kind, namespace, name));
+  // Scheduling depends on the pods of all namespaces.
+  const seesAllPods = useAccess().clusterWide.has("pods");
   const kindTabs = tabs.filter(
-    ({ id, kinds }) => !backend.unsupported.has(id) && (kinds?.includes(kind.id) ?? true),
+    ({ id, kinds }) =>
+      !backend.unsupported.has(id) &&
+      (id !== "placement" || seesAllPods || tab === id) &&
+      (kinds?.includes(kind.id) ?? true),
   );
   const forbidden = usePermissions(
     kind,

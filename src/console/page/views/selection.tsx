@@ -6,10 +6,12 @@ import { type Action, actionForKey, deleteKeys } from "../actions/actions.tsx";
 import { DeleteAll } from "../actions/delete.tsx";
 import { RowActions } from "../actions/row-actions.tsx";
 import { followShortcut, shortcutsOf } from "../actions/shortcuts.ts";
+import { usePermissions } from "../client/permissions.ts";
 import type { Row } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel } from "../ui/keys.ts";
 import { toast } from "../ui/open-work.ts";
+import { useNamespace } from "../ui/route.ts";
 
 export interface Selection {
   /**
@@ -100,13 +102,17 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   return selection;
 }
 
+const deletion = { verb: "delete" };
+
 /**
  * The bar below the list. It shows bulk actions if any rows are marked, and otherwise the keyboard
  * shortcuts.
  */
 export function SelectionBar({ kind, selection }: { kind: Kind; selection: Selection }) {
   const marked = selection.marked();
-  const canDelete = kind.verbs.includes("delete");
+  const namespace = useNamespace();
+  const forbidden = usePermissions(kind, [deletion], (kind.namespaced && namespace) || undefined);
+  const canDelete = kind.verbs.includes("delete") && !forbidden(deletion);
   if (marked.length === 0) {
     const keys = [
       ...shortcutsOf(kind, "", "").map(({ key, title }) => [key, title]),

@@ -102,6 +102,13 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
     event.preventDefault();
     event.currentTarget.querySelector<HTMLElement>(".rows")?.focus();
   };
+  if (table.problem?.code === 403)
+    return (
+      <section class="view" aria-labelledby="title">
+        <h1 id="title">{titleOf(kind)}</h1>
+        <Alert of={table.problem} />
+      </section>
+    );
   return (
     <section class="view" aria-labelledby="title" onKeyDown={leaveFilter}>
       <div class="bar">
