@@ -46,7 +46,10 @@ const widgets = (
   apiVersion: "example.com/v1",
   kind: "Widget",
   metadata: { name, labels: { tier } },
-  ...{ size, ratio, count, seen: new Date(Date.now() - hours * 3_600_000).toISOString() },
+  size,
+  ratio,
+  count,
+  seen: new Date(Date.now() - hours * 3_600_000).toISOString(),
 }));
 
 /** Each run prints its number, and ends when it is told to. */
