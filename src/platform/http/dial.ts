@@ -27,8 +27,8 @@ export interface Destination {
 }
 
 /** Milliseconds to connect, and without traffic before TCP's first keepalive, as in client-go. */
-const DIAL_TIMEOUT = 30_000;
-const KEEPALIVE_DELAY = 30_000;
+export const DIAL_TIMEOUT = 30_000;
+export const KEEPALIVE_DELAY = 30_000;
 const SOCKS_PORT = "1080";
 
 /** The header value for the user and password of a URL, if it has any. */

@@ -13,7 +13,7 @@ export interface Http2Engine {
   close(): void;
 }
 
-/** @param onHttp1 takes the connection on which the server has not chosen HTTP/2 */
+/** @param onHttp1 takes a tunnel through a proxy in which the server has not chosen HTTP/2 */
 export type Http2EngineFactory = (
   destination: Destination,
   onHttp1: (socket: Socket) => void,

@@ -23,6 +23,8 @@ export interface DialOptions extends ConnectionOptions {
   tls?: TlsClientOptions;
   connect?: Connect | undefined;
   openTcp?: OpenTcp | undefined;
+  /** Offers HTTP/1.1 too, so that a server without HTTP/2 is told apart: see `LacksHttp2`. */
+  negotiates?: boolean;
   keepalive?: Keepalive;
   /** Milliseconds until the attempt fails. Default 20 000. */
   connectTimeout?: number;
@@ -36,8 +38,15 @@ export interface DialOptions extends ConnectionOptions {
 
 export interface Http2Client {
   readonly connection: Connection;
+  readonly socket: Pick<Socket<undefined>, "ref" | "unref" | "setKeepAlive">;
   /** Closes the socket at once; streams fail. */
   close(): void;
+}
+
+export class LacksHttp2 extends Error {
+  constructor() {
+    super("the server has not chosen HTTP/2");
+  }
 }
 
 const CLOSED_AFTER_HANDSHAKE =
@@ -68,7 +77,7 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
           if (!settled) {
             settled = true;
             timer.cancel();
-            resolve({ connection, close: () => created.close() });
+            resolve({ connection, socket, close: () => created.close() });
           }
           options.settings?.();
         },
@@ -92,8 +101,10 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
       if (!options.tls || options.connect) start(socket);
     },
     handshake(socket, success, error) {
-      if (success) start(socket);
-      else fail(error ?? new Error("TLS handshake failed"));
+      if (!success) return fail(error ?? new Error("TLS handshake failed"));
+      if (!options.negotiates || socket.alpnProtocol === "h2") return start(socket);
+      fail(new LacksHttp2());
+      socket.close();
     },
     data(_, chunk: Uint8Array) {
       session?.data(chunk);
@@ -119,7 +130,11 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
   const abort = (): void => giveUp(signal?.reason);
   signal?.addEventListener("abort", abort);
   const timer = clock.after(connectTimeout, () =>
-    giveUp(new Error(`no HTTP/2 connection within ${connectTimeout} ms`)),
+    giveUp(
+      Object.assign(new Error(`no HTTP/2 connection within ${connectTimeout} ms`), {
+        name: "ConnectTimeout",
+      }),
+    ),
   );
   try {
     const connecting = options.connect
@@ -130,7 +145,10 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
             connectSocket(
               { host, port: address.port },
               handler,
-              options.tls && clientTls(options.tls, address.host),
+              options.tls && {
+                ...clientTls(options.tls, address.host),
+                ...(options.negotiates && { protocols: ["h2", "http/1.1"] }),
+              },
               options.openTcp &&
                 (await options.openTcp({ host, port: address.port }, connectTimeout)),
             ),

@@ -1,9 +1,15 @@
 // The HTTP/2 engine against node:http2. platform/http/verification.test.ts has its certificate checks.
 import { expect, test } from "bun:test";
+import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { constants, createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
-import type { AddressInfo, Server, Socket } from "node:net";
+import {
+  type AddressInfo,
+  createServer as createTcpServer,
+  type Server,
+  type Socket,
+} from "node:net";
 import { HttpClient } from "../../platform/http/client.ts";
 import type { FetchOptions } from "../../platform/http/request.ts";
 import { serverChain } from "../../platform/tls/testing/shapes.ts";
@@ -124,6 +130,38 @@ test("the abort of the request that has started a connection does not fail the o
   const second = s.fetch();
   abort.abort(new Error("enough"));
   expect([await first, await (await second).text()]).toEqual(["Error: enough", "ok"]);
+});
+
+test.each<[string, (socket: Socket) => void, RegExp]>([
+  [
+    "closes at once",
+    (socket) => void socket.end(),
+    /closed the connection|TLS handshake with .* failed/,
+  ],
+  [
+    "has no TLS",
+    (socket) => void socket.end("HTTP/1.1 400 Bad Request\r\n\r\n"),
+    /TLS handshake with .* failed/,
+  ],
+])("a server that %s is named in the error", async (_, accept, message) => {
+  using s = await clientOf(createTcpServer((socket) => socket.once("data", () => accept(socket))));
+  await expect(s.fetch()).rejects.toThrow(message);
+});
+
+test("a port without a server, and a key of another certificate, have Go's errors", async () => {
+  using s = await serve(respond);
+  const tls = {
+    ca,
+    serverName,
+    cert,
+    key: generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({
+      type: "pkcs8",
+      format: "pem",
+    }) as string,
+  };
+  await expect(s.fetch({ tls })).rejects.toThrow("private key does not match public key");
+  s[Symbol.dispose]();
+  await expect(s.fetch()).rejects.toThrow("connect: connection refused");
 });
 
 test("a server without HTTP/2 gets each request once, in HTTP/1.1", async () => {

@@ -2,15 +2,18 @@
 // the server allows. docs/internals/http.md has the design.
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { type Destination, dial } from "../../platform/http/dial.ts";
+import { errorCode } from "../../platform/errors.ts";
+import { type Destination, DIAL_TIMEOUT, dial, KEEPALIVE_DELAY } from "../../platform/http/dial.ts";
 import { type Hop, IDLE_TIMEOUT } from "../../platform/http/request.ts";
 import type { Http2Engine, Http2EngineFactory } from "../../platform/http/route.ts";
 import { StaleConnection } from "../../platform/http/socket-engine.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
+import { keyPairError } from "../../platform/tls/key-pair.ts";
+import { hostOf, urlPort } from "../../platform/url-port.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
-import { type Http2Client, dial as startHttp2 } from "./client.ts";
+import { type DialOptions, type Http2Client, LacksHttp2, dial as startHttp2 } from "./client.ts";
 import { StreamError, sendOnStream } from "./http2-request.ts";
 
 const MiB = 1024 * 1024;
@@ -26,7 +29,6 @@ export const MAX_UNPROCESSED_RETRIES = 6;
 const retryBackoff = { initial: 10, max: 1000, factor: 2 };
 
 interface Pooled extends Http2Client {
-  readonly socket: Socket;
   readonly idleTimer: ReturnType<typeof setTimeout>;
   hasResponded: boolean;
 }
@@ -77,12 +79,11 @@ class Engine implements Http2Engine {
 
   close(): void {
     this.#isClosed = true;
-    for (const pooled of this.#connections) closeIfIdle(pooled);
+    for (const pooled of this.#connections) this.#closeIfIdle(pooled);
   }
 
   #withFreeStream(): Pooled | undefined {
-    for (const pooled of this.#connections)
-      if (pooled.connection.canOpen && pooled.socket.writable) return pooled;
+    for (const pooled of this.#connections) if (pooled.connection.canOpen) return pooled;
     return undefined;
   }
 
@@ -108,45 +109,74 @@ class Engine implements Http2Engine {
   }
 
   async #connect(signal: AbortSignal): Promise<void> {
-    const socket = (await dial(this.#destination, signal, ["h2", "http/1.1"])) as TLSSocket;
-    if (socket.alpnProtocol !== "h2") {
-      this.#lacksHttp2 = true;
-      return this.#onHttp1(socket);
-    }
     let pooled: Pooled | undefined;
-    const address = { host: this.#destination.url.hostname, port: socket.remotePort ?? 0 };
-    const client = await startHttp2(address, {
+    const client = await this.#open({
       ...limits,
       signal,
-      connect: async () => socket,
+      connectTimeout: DIAL_TIMEOUT,
+      goingAway: () => queueMicrotask(() => pooled && this.#closeIfIdle(pooled)),
       streamEnded: (open) => open === 0 && pooled && this.#onIdle(pooled),
-    }).catch((cause: Error) => {
-      socket.destroy();
-      throw Object.assign(new Error(cause.message, { cause }), { code: "ECONNRESET" });
     });
-    if (!client.connection.canOpen || !socket.writable) {
+    if (!client) {
+      this.#lacksHttp2 = true;
+      return;
+    }
+    if (!client.connection.canOpen) {
       client.close();
       throw Object.assign(new Error("the server accepts no requests"), { code: "ECONNRESET" });
     }
-    const idleTimer = setTimeout(() => closeIfIdle(pooled!), IDLE_TIMEOUT).unref();
-    pooled = { ...client, socket, idleTimer, hasResponded: false };
+    const idleTimer = setTimeout(() => this.#closeIfIdle(pooled!), IDLE_TIMEOUT).unref();
+    pooled = { ...client, idleTimer, hasResponded: false };
+    client.socket.unref();
     this.#connections.add(pooled);
-    socket.unref().once("close", () => {
-      clearTimeout(idleTimer);
-      this.#connections.delete(pooled);
-    });
+  }
+
+  /** Resolves with undefined if the server lacks HTTP/2. */
+  async #open(options: DialOptions): Promise<Http2Client | undefined> {
+    const { url, proxy, tls = {} } = this.#destination;
+    const address = { host: hostOf(url), port: urlPort(url) };
+    // Only a tunnel needs node:tls, which costs a process 3 MiB.
+    const tunnel =
+      proxy && ((await dial(this.#destination, options.signal, ["h2", "http/1.1"])) as TLSSocket);
+    if (tunnel && tunnel.alpnProtocol !== "h2") return void this.#onHttp1(tunnel);
+    try {
+      const client = await startHttp2(address, {
+        ...options,
+        tls: { ...tls, insecureSkipVerify: tls.rejectUnauthorized === false },
+        negotiates: true,
+        connect: tunnel && (async () => tunnel),
+      });
+      client.socket.setKeepAlive(true, KEEPALIVE_DELAY);
+      return client;
+    } catch (error) {
+      tunnel?.destroy();
+      if (error instanceof LacksHttp2) return undefined;
+      throw keyPairError(tls) ?? withSocketCode(error as Error);
+    }
+  }
+
+  #closeIfIdle(pooled: Pooled): void {
+    if (pooled.connection.streams > 0) return;
+    clearTimeout(pooled.idleTimer);
+    this.#connections.delete(pooled);
+    pooled.close();
   }
 
   #onIdle(pooled: Pooled): void {
     pooled.socket.unref();
     // The connection is still handling the stream's last frame.
-    if (this.#isClosed) queueMicrotask(() => closeIfIdle(pooled));
+    if (this.#isClosed) queueMicrotask(() => this.#closeIfIdle(pooled));
     else pooled.idleTimer.refresh();
   }
 }
 
-function closeIfIdle({ connection, close }: Pooled): void {
-  if (connection.streams === 0) close();
+/** Gives a failed attempt the code that it has in the other engines. */
+function withSocketCode(cause: Error): Error {
+  const isTimeout = cause.name === "ConnectTimeout";
+  if (!isTimeout && (errorCode(cause) || !cause.message.includes("closed"))) return cause;
+  return Object.assign(new Error(cause.message, { cause }), {
+    code: isTimeout ? "ETIMEDOUT" : "ECONNRESET",
+  });
 }
 
 /** For the option `http2` of an HttpClient. */

@@ -42,6 +42,8 @@ export interface Socket<T> {
   terminate(): void;
   /** Lets the process exit while the socket is open. */
   unref(): void;
+  /** Undoes `unref`. */
+  ref(): void;
   /** Sets the idle timeout, which calls the handler's `timeout`. */
   timeout(seconds: number): void;
   setNoDelay(isOn: boolean): void;

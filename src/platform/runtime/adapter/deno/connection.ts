@@ -125,6 +125,10 @@ export class Connection<T> implements Socket<T> {
     this.#socket.unref();
   }
 
+  ref(): void {
+    this.#socket.ref();
+  }
+
   timeout(seconds: number): void {
     this.#socket.setTimeout(seconds * 1000);
   }
