@@ -190,7 +190,8 @@ async function large(programs: Programs, lines: BuildLines): Promise<void> {
   );
 }
 
-export default async function api({ quick, only }: BenchOptions): Promise<Row[]> {
+export default async function api({ quick, only, rounds: wanted }: BenchOptions): Promise<Row[]> {
+  const rounds = wanted || ROUNDS;
   const theirs = upstream();
   const sides = (await bothBuilds()).map(programsOf);
   if (theirs) sides.push(theirs);
@@ -204,7 +205,7 @@ export default async function api({ quick, only }: BenchOptions): Promise<Row[]>
     BuildLines,
     BuildLines,
   ];
-  if (only.test("envtest")) await envtestSessions(theirs, quick ? 1 : ROUNDS, envtest);
+  if (only.test("envtest")) await envtestSessions(theirs, quick ? 1 : rounds, envtest);
   if (quick) {
     if (only.test("cold"))
       for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
@@ -212,14 +213,14 @@ export default async function api({ quick, only }: BenchOptions): Promise<Row[]>
     const sizes: Sizes = { changes: 300, seconds: 1 };
     // Alternate between the servers, because a shared machine's speed varies by a third.
     if (only.test("cold") || only.test("warm"))
-      for (let round = 1; round <= ROUNDS; round++)
+      for (let round = 1; round <= rounds; round++)
         for (const side of sides)
           await session(
             side,
             allCpus,
             sizes,
             cold,
-            round === ROUNDS && only.test("warm") ? warm : undefined,
+            round === rounds && only.test("warm") ? warm : undefined,
           );
     if (only.test("one CPU")) for (const side of sides) await session(side, oneCpu, sizes, onOne);
     if (only.test("large")) for (const side of sides) await large(side, many);

@@ -73,7 +73,12 @@ async function measure(
   ];
 }
 
-export default async function gateway({ quick, only, baseline }: BenchOptions): Promise<Row[]> {
+export default async function gateway({
+  quick,
+  only,
+  rounds,
+  baseline,
+}: BenchOptions): Promise<Row[]> {
   await using cleanup = new AsyncDisposableStack();
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));
   cleanup.defer(() => rmSync(dir, { recursive: true, force: true }));
@@ -126,7 +131,7 @@ export default async function gateway({ quick, only, baseline }: BenchOptions): 
     figures.push([memoryOf([pid]).rss, "resident memory, idle", "MiB", "", false]);
   }
   // The first round warms up.
-  for (let round = 0; round <= (quick ? 1 : 7); round++)
+  for (let round = 0; round <= (rounds || (quick ? 1 : 7)); round++)
     for (const load of loads.filter(({ name }) => only.test(name)))
       for (const { contender, pid, figures } of running) {
         const seconds = round === 0 ? WARM_UP_SECONDS : ROUND_SECONDS;

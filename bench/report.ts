@@ -31,6 +31,8 @@ export interface BenchOptions {
   quick: boolean;
   /** Matches the names of the workloads to run, in benchmarks that name theirs. */
   only: RegExp;
+  /** Replaces the number of rounds of `api` and `gateway`, unless it is 0. */
+  rounds?: number;
   /** An earlier commit that `boot` or `job` is compared with, or "". */
   baseline: string;
 }

@@ -6,7 +6,7 @@ import { buildExecutable, preferredBuild } from "../scripts/bundles/executable.t
 import { packagesOfBenchmarks } from "../scripts/tests/debian.ts";
 import { buildDenoLauncher } from "../scripts/tests/deno-launcher.ts";
 import { installPackages } from "../src/cluster/doctor/packages.ts";
-import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
+import { bool, integer, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
 import { isOnDeno } from "../src/testing/executable.ts";
 import { type Benchmark, type Row, table } from "./report.ts";
 
@@ -15,6 +15,7 @@ const withBaseline = ["boot", "gateway", "job", "kind", "kind-costs", "scale", "
 const flags = {
   quick: bool(false, "end within a minute"),
   only: text("REGEX", "", "run only the workloads or groups of rows whose names match"),
+  rounds: integer("N", 0, "the number of rounds of api and gateway; 0 is their default", [0, 100]),
   baseline: text(
     "COMMIT|FILE",
     "",
@@ -35,7 +36,7 @@ try {
   );
   if (help) {
     console.log(
-      `bun run bench [NAME…] [--quick] [--only REGEX] [--baseline COMMIT] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`,
+      `bun run bench [NAME…] [--quick] [--only REGEX] [--rounds N] [--baseline COMMIT|FILE] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`,
     );
     process.exit(0);
   }
@@ -58,6 +59,7 @@ try {
       ...(await benchmark({
         quick: values.quick as boolean,
         only: new RegExp(values.only as string),
+        rounds: values.rounds as number,
         baseline: values.baseline as string,
       })),
     );
