@@ -3,6 +3,7 @@ import type { Socket as NodeSocket } from "node:net";
 import { serverNameOf } from "../tls/connect.ts";
 import { explainHandshakeError, presentedChain } from "../tls/handshake.ts";
 import { usableCAs, verifyServer } from "../tls/verify.ts";
+import { bytesOfIp } from "../tls/x509/addresses.ts";
 import { Connection } from "./adapter/deno/connection.ts";
 import type { ClientTlsOptions, HostPort, Socket, SocketHandler } from "./model/sockets.ts";
 import { runtime } from "./runtime.ts";
@@ -61,7 +62,8 @@ export async function connectSocket<T>(
   const ca = verifies ? usableCAs(tls.ca) : undefined;
   return await runtime.connect(endpoint, verifying, {
     ...tls,
-    serverName: tls.serverName && serverName,
+    // SNI carries no IP address (RFC 6066, section 3).
+    serverName: tls.serverName && !bytesOfIp(serverName) ? serverName : undefined,
     ca,
     rejectUnauthorized: false,
   });

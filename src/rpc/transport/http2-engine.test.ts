@@ -42,7 +42,7 @@ async function serve(handle: (stream: ServerHttp2Stream, n: number) => void, max
   server.on("stream", (stream: ServerHttp2Stream) =>
     handle(stream, streams.push(stream.on("error", () => {}))),
   );
-  return { streams, ...(await clientOf(server)) };
+  return { server, streams, ...(await clientOf(server)) };
 }
 
 function respond(stream: ServerHttp2Stream): void {
@@ -162,6 +162,18 @@ test("a port without a server, and a key of another certificate, have Go's error
   await expect(s.fetch({ tls })).rejects.toThrow("private key does not match public key");
   s[Symbol.dispose]();
   await expect(s.fetch()).rejects.toThrow("connect: connection refused");
+});
+
+test.each([
+  [undefined, "none"],
+  ["10.0.0.1", "none"],
+  ["a.test", "a.test"],
+])("with the server name %p, SNI has %s", async (name, sent) => {
+  using s = await serve(respond);
+  const names: string[] = [];
+  s.server.on("secureConnection", ({ servername }) => names.push(servername || "none"));
+  await s.fetch({ tls: { serverName: name, rejectUnauthorized: false } });
+  expect(names).toEqual([sent]);
 });
 
 test("a server without HTTP/2 gets each request once, in HTTP/1.1", async () => {
