@@ -21,7 +21,7 @@ import { processesOf, terminateGroup } from "../../processes/process-group.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
 import { saveIngressPorts, sortByPortPreference } from "./kept-ports.ts";
 import { ensureLocalhostCa } from "./localhost-ca.ts";
-import { createGatewayPod, removeGatewayPod } from "./pod.ts";
+import { createGatewayPod, gatewayPodImage, removeGatewayPod } from "./pod.ts";
 import { PortReservation } from "./port-claim.ts";
 import type { GatewayProgramSettings, LiveProgramSettings } from "./program.ts";
 
@@ -35,7 +35,7 @@ export interface OnDemandGatewayOptions extends Omit<AddonProcessOptions, "name"
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;
   settings: GatewaySettings &
-    Omit<GatewayProgramSettings, "api" | "requestedPorts" | "liveSettingsFile">;
+    Omit<GatewayProgramSettings, "api" | "requestedPorts" | "liveSettingsFile" | "podUid">;
   /** Called once, when the process is first needed. */
   credentials(): GatewayProgramSettings["api"];
 }
@@ -148,11 +148,13 @@ export class OnDemandGateway implements Component {
   #activate(): Promise<void> {
     if (this.#isActive) return this.#lastTransition;
     this.#isActive = true;
+    const { cluster, settings } = this.#options;
     // A process that fails is started again, and `status` shows why.
     this.#lastTransition = this.#lastTransition
       .then(() => this.#choosePorts())
       .catch((error) => log.error("Failed to check the ports for Ingresses", error))
-      .then(() => (this.#stopped ? undefined : this.#startProcess()))
+      .then(() => gatewayPodImage(cluster, settings.runtimeSocket))
+      .then((image) => (this.#stopped ? undefined : this.#startProcess(image)))
       .catch((error) => log.error("Failed to start the gateway", error));
     return this.#lastTransition;
   }
@@ -197,7 +199,7 @@ export class OnDemandGateway implements Component {
     saveIngressPorts(dir, { http: http.port, https: https.port });
   }
 
-  #startProcess(): Promise<void> {
+  #startProcess(image: string): Promise<void> {
     const { credentials, dir, cluster, runDir, verbosity } = this.#options;
     const { http, https } = this.#reservations;
     const {
@@ -218,13 +220,14 @@ export class OnDemandGateway implements Component {
     const liveSettingsFile = join(addonRunDir(runDir, this.name), "live-settings.json");
     mkdirSync(dirname(liveSettingsFile), { recursive: true, mode: 0o700 });
     writeAtomic(liveSettingsFile, JSON.stringify(live), 0o600);
-    createGatewayPod(runDir);
+    const podUid = createGatewayPod(runDir, cluster.id, image);
     this.#api ??= credentials();
     const settings: GatewayProgramSettings = {
       ...configured,
       api: this.#api,
       requestedPorts: this.#requestedPorts,
       liveSettingsFile,
+      podUid,
       localhostCa: ensureLocalhostCa(dir.file("pki", "localhost"), cluster.id),
       ingressHttpPort: http.port || configured.ingressHttpPort,
       ingressHttpsPort: https.port || configured.ingressHttpsPort,

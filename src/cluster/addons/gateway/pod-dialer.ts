@@ -10,7 +10,7 @@ import { logger } from "../../../platform/log.ts";
 import type { OpenTcp } from "../../../platform/runtime/verified-socket.ts";
 import { realClock, wait } from "../../../platform/time/clock.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
-import { POD_NAME_LABEL, POD_NAMESPACE_LABEL } from "../../../pod/labels.ts";
+import { POD_UID_LABEL } from "../../../pod/labels.ts";
 import { connect, createClient } from "../../../rpc/client.ts";
 import { ContainerState, RuntimeService } from "../../../rpc/gen/cri/runtime_pb.ts";
 
@@ -75,6 +75,7 @@ class HeldNamespace {
 
 export class PodDialer {
   readonly #podName: string;
+  readonly #podUid: string;
   readonly #runtimeSocket: string;
   readonly #stopped = new AbortController();
   /** It stays while the runtime restarts, as during a change of settings. */
@@ -84,8 +85,9 @@ export class PodDialer {
   #lookupError: Error | undefined;
 
   /** @param runtimeSocket the path of the node's CRI socket */
-  constructor(nodeName: string, runtimeSocket: string) {
+  constructor(nodeName: string, podUid: string, runtimeSocket: string) {
     this.#podName = gatewayPodName(nodeName);
+    this.#podUid = podUid;
     this.#runtimeSocket = runtimeSocket;
   }
 
@@ -158,10 +160,7 @@ export class PodDialer {
     try {
       const cri = createClient(RuntimeService, channel);
       const options = { timeout: CRI_TIMEOUT };
-      const labelSelector = {
-        [POD_NAMESPACE_LABEL]: GATEWAY_POD_NAMESPACE,
-        [POD_NAME_LABEL]: this.#podName,
-      };
+      const labelSelector = { [POD_UID_LABEL]: this.#podUid };
       const filter = { labelSelector, state: { state: ContainerState.CONTAINER_RUNNING } };
       const [container] = (await cri.listContainers({ filter }, options)).containers;
       if (!container) return undefined;

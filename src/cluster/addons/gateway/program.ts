@@ -27,6 +27,7 @@ export interface GatewayProgramSettings
   api: ApiAccess;
   advertiseAddress: string;
   nodeName: string;
+  podUid: string;
   /** The path of the node's CRI socket. */
   runtimeSocket: string;
   clientRecordDir?: string;
@@ -45,9 +46,15 @@ class GatewayProgram extends Gateway {
   #server: HttpServer | undefined;
   #watcher: DirectoryWatcher | undefined;
 
-  constructor({ api, runtimeSocket, liveSettingsFile, ...options }: GatewayProgramSettings) {
+  constructor({
+    api,
+    podUid,
+    runtimeSocket,
+    liveSettingsFile,
+    ...options
+  }: GatewayProgramSettings) {
     const transport = transportOf(api, { stripManagedFields: false });
-    const dialer = new PodDialer(options.nodeName, runtimeSocket);
+    const dialer = new PodDialer(options.nodeName, podUid, runtimeSocket);
     const policies = new GatewayPolicies(transport, options.nodeName);
     super({
       ...options,
