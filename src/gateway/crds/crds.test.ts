@@ -73,7 +73,9 @@ test.each([
 
 test("the class is accepted before anything runs, and the first Gateway of it is noticed", async () => {
   let isDemanded = false;
-  const classes = new ClassController(transport, [], () => (isDemanded = true));
+  const classes: ClassController = new ClassController(transport, [], () => {
+    isDemanded ||= classes.isNeeded;
+  });
   try {
     await classes.start();
     await until(
