@@ -62,8 +62,8 @@ export async function connectSocket<T>(
   const ca = verifies ? usableCAs(tls.ca) : undefined;
   return await runtime.connect(endpoint, verifying, {
     ...tls,
-    // SNI carries no IP address (RFC 6066, section 3).
-    serverName: tls.serverName && !bytesOfIp(serverName) ? serverName : undefined,
+    // SNI carries no IP address (RFC 6066, section 3). Without any name, Bun would send the host.
+    serverName: bytesOfIp(serverName) ? "" : serverName,
     ca,
     rejectUnauthorized: false,
   });
