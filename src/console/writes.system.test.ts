@@ -156,7 +156,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     const path = await openDeployment("moving", "yaml");
     await page.locator(".cm-line", { hasText: "replicas: 1" }).click();
     await patch(`${path}/status`, { status: { replicas: 7 } });
-    await shows("replicas: 7");
+    await shows(`resourceVersion: "${(await read(path)).metadata.resourceVersion}"`);
     await user.press("0");
     await shows("replicas: 10\n");
     await user.click("Discard");
@@ -219,7 +219,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await read(`${MAPS}/undo`)).data).toEqual({ color: "red", size: "large" });
   });
 
-  test("Delete names the finalizer that holds an object, whose row is marked", async () => {
+  test("Delete names the finalizer that holds an object, whose row is marked until an edit removes it", async () => {
     await create(MAPS, { metadata: { name: "held", finalizers: ["example.com/hold"] } });
     await user.navigate("#/configmaps?filter=held");
     await user.click("Actions for held");
@@ -227,6 +227,12 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("Still deleting held. Waiting for the finalizer example.com/hold.");
     expect(await page.innerText(".rows")).toContain("Terminating");
     expect((await read(`${MAPS}/held`)).metadata.deletionTimestamp).toBeString();
+    await user.navigate("#/configmaps/default/held/yaml");
+    await user.edit("{apiVersion: v1, kind: ConfigMap, metadata: {name: held}}");
+    await review();
+    await user.click("Apply");
+    await shows("Applied.");
+    expect(await exists(`${MAPS}/held`)).toBe(false);
   });
 
   test("Scale names an autoscaler, and refuses if the number has changed meanwhile", async () => {

@@ -10,6 +10,7 @@ import { type ApiError, getJson, pause } from "../client/api.ts";
 import { list, useLoaded } from "../client/objects.ts";
 import { create, patch } from "../client/write.ts";
 import { type DrainOptions, drainStep } from "../model/drain-plan.ts";
+import { pendingOf } from "../model/pending.ts";
 import { Alert, Table } from "../ui/parts.tsx";
 import { type ActionProps, objectPath } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
@@ -46,11 +47,14 @@ async function evict(
   signal: AbortSignal,
 ): Promise<void> {
   const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
-  const podExists = () =>
+  /** Says why the pod still exists, or returns false if it is gone. */
+  const podState = () =>
     getJson<KubeObject>(path, { signal }).then(
-      ({ metadata }) => metadata.uid === uid,
+      (pod) =>
+        pod.metadata.uid === uid && `Waiting for ${pendingOf("pods", pod) ?? "its deletion"}`,
       (error: ApiError) =>
-        error.code === 404 ? false : retriedCodes.includes(error.code) || Promise.reject(error),
+        error.code !== 404 &&
+        (retriedCodes.includes(error.code) ? error.message : Promise.reject(error)),
     );
   // The UID precondition avoids evicting a StatefulSet's replacement pod, which has the same name
   // and may be on another node.
@@ -65,15 +69,17 @@ async function evict(
       () => undefined,
       (error: ApiError) => error,
     );
-    if (!rejection || !(await podExists())) break;
+    if (!rejection || !(await podState())) break;
     if (!retriedCodes.includes(rejection.code))
       throw new Error(`Failed to evict ${namespace}/${name}: ${rejection.message}`);
     // The cause names the PodDisruptionBudget.
     report(`Retrying: ${rejection.causes[0]?.message ?? rejection.message}`);
     await pause(EVICTION_RETRY);
   }
-  report("Terminating");
-  while (await podExists()) await pause(DELETION_POLL);
+  for (let state = await podState(); state; state = await podState()) {
+    report(state);
+    await pause(DELETION_POLL);
+  }
   report("Evicted");
 }
 

@@ -45,6 +45,15 @@ function onlyManifest(text: string): Manifest {
   return manifest!;
 }
 
+const serverFields = [
+  "uid",
+  "resourceVersion",
+  "generation",
+  "creationTimestamp",
+  "deletionTimestamp",
+  "deletionGracePeriodSeconds",
+] as const;
+
 /** Takes the server's own fields from `base`, so that a text without them does not edit them. */
 function editedObject(kind: Kind, base: Editable, manifest: Manifest): Editable {
   let edited: Editable;
@@ -55,10 +64,10 @@ function editedObject(kind: Kind, base: Editable, manifest: Manifest): Editable 
   } catch (error) {
     throw new EditError(problemsOf(manifest, error as Error));
   }
-  const { uid, resourceVersion, generation, creationTimestamp } = base.metadata;
+  const owned = Object.fromEntries(serverFields.map((name) => [name, base.metadata[name]]));
   return {
     ...edited,
-    metadata: { ...edited.metadata, uid, resourceVersion, generation, creationTimestamp },
+    metadata: { ...edited.metadata, ...owned },
     ...(kind.subresources.includes("status") && { status: base.status }),
   };
 }
@@ -108,8 +117,7 @@ export async function reviewEdit(kind: Kind, baseYaml: string, text: string): Pr
         replaced = current;
         return merged;
       });
-      if (result.metadata.resourceVersion === replaced.metadata.resourceVersion)
-        return { result, message: "Nothing changed." };
+      if (yamlOf(result) === yamlOf(replaced)) return { result, message: "Nothing changed." };
       const isScaled = result.spec?.replicas !== replaced.spec?.replicas;
       return {
         result,
