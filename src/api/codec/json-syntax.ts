@@ -1,7 +1,6 @@
 // A slow, incremental JSON reader (RFC 8259) with the errors of Go's encoding/json. It locates syntax
 // errors and duplicate keys. Numbers keep their text, because 64-bit integers do not fit a double.
 
-import { Buffer } from "../../platform/buffer.ts";
 import { MAX_STRICT_ERRORS } from "../limits.ts";
 
 /** A JSON number, kept as source text to avoid losing precision. */
@@ -55,7 +54,7 @@ function quoted(char: string): string {
   if (char === "'") return "'\\''";
   if (char === '"') return `'"'`;
   // Go reports the first byte of the character.
-  return `'${JSON.stringify(String.fromCharCode(Buffer.from(char)[0]!)).slice(1, -1)}'`;
+  return `'${JSON.stringify(String.fromCharCode(new TextEncoder().encode(char)[0]!)).slice(1, -1)}'`;
 }
 
 export class JsonReader {

@@ -1,7 +1,6 @@
 // A parsed YAML document as a JSON value. The library's own conversion searches
 // the document for each alias, and limits the number of aliases, not their size.
 import { isAlias, isMap, isPair, isScalar, isSeq, type Node, type Pair, Scalar } from "yaml";
-import { Buffer } from "../../platform/buffer.ts";
 import { isObject, setKey } from "../equal.ts";
 import { MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
 import { untypedInteger } from "./exact.ts";
@@ -92,7 +91,9 @@ export class YamlConverter {
     this.#size += 2;
     if (isScalar(node)) {
       const value =
-        node.value instanceof Uint8Array ? Buffer.from(node.value).toString() : node.value;
+        node.value instanceof Uint8Array
+          ? new TextDecoder("utf-8", { ignoreBOM: true }).decode(node.value)
+          : node.value;
       const scalar = typeof value === "symbol" ? value.description : value;
       this.#size += String(scalar).length;
       return typeof scalar === "bigint" ? untypedInteger(scalar) : scalar;
