@@ -200,6 +200,29 @@ test("server-side apply works in both versions, although it converts incomplete 
   await expect(ann.apply(current, { metadata, spec: {} })).rejects.toThrow("Required value");
 });
 
+test("a version with served: false is migrated to the new storage, and leaves managedFields", async () => {
+  await using cluster = await Cluster.start();
+  await cluster.apply(v1.crd);
+  for (let i = 0; i < 3; i++)
+    await cluster.client.apply(v1, { metadata: { name: `c${i}` }, spec: { size: i } });
+  await using _ = await deploy(cluster, operatorOf(withV1({ served: false })));
+  await cluster.waitFor(
+    CRD,
+    "caches.example.com",
+    ({ status }) => status?.storedVersions?.join() === "v2",
+  );
+  await expect(cluster.in(v1).list()).rejects.toThrow();
+  await cluster.apply(customResource(second).crd);
+  for (let i = 0; i < 3; i++) {
+    const cache = await cluster.waitFor(
+      v2,
+      `c${i}`,
+      (each) => !JSON.stringify(each).includes("example.com/v1"),
+    );
+    expect(cache.spec).toEqual({ replicas: i });
+  }
+});
+
 test("three versions convert through each other", async () => {
   const v3 = customResource({
     ...names,
