@@ -261,8 +261,13 @@ class GarbageCollector implements Controller {
       return;
     }
     // The informer should observe the object, but may miss it during a relist, so check again
-    // later.
-    if (node.virtual) return { requeueAfter: DISCOVERY_PERIOD };
+    // later, and as soon as a first list turns out to lack it.
+    if (node.virtual) {
+      const monitor = this.#monitors.get(`${collection.group}/${collection.resource}`);
+      if (monitor?.hasSynced() === false)
+        void monitor.synced.then(() => node.virtual && this.#deletions.add(uid));
+      return { requeueAfter: DISCOVERY_PERIOD };
+    }
     if (node.deletingDependents) return this.#processDeletingDependentsItem(node);
     const owners: [metaV1.OwnerReference, OwnerState][] = [];
     for (const ref of live.metadata.ownerReferences ?? [])

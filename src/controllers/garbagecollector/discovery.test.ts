@@ -173,7 +173,7 @@ describe("the periodic discovery", () => {
     expect(child.metadata).toBeDefined();
     await owner.delete();
     respond();
-    await gc.settle(PERIOD);
+    await gc.settle();
     expect(child.metadata).toBeUndefined();
   });
 });
