@@ -207,8 +207,6 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
     port = await freePort();
     cluster = await TestCluster.up(["--nodes=2", "--gateway-api", `--ingress-http-port=${port}`]);
     await buildSite();
-    // No policy keeps the proxy from the pods of its own node.
-    await kubectl("taint nodes -l node-role.kubernetes.io/control-plane proxy:NoSchedule");
     await kubectl("create secret generic db --from-literal=password=hunter2");
     await apply(example);
     await responds(200);
