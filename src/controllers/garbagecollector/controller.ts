@@ -164,6 +164,7 @@ class GarbageCollector implements Controller {
       const isEvents = r.resource === "events" && ["", "events.k8s.io"].includes(r.group);
       if (collectable && !isEvents) present.set(`${r.group}/${r.resource}`, r);
     }
+    const moved = new Map<string, GraphNode[]>();
     for (const [key, monitor] of this.#monitors) {
       const { collection, unsubscribe, ownsInformer } = monitor;
       // A group whose discovery failed may still exist.
@@ -175,13 +176,16 @@ class GarbageCollector implements Controller {
       unsubscribe();
       this.#monitors.delete(key);
       const next = present.get(key);
-      if (next)
-        this.#processGraphChange((effects) => this.#graph.changeVersion(collection, next, effects));
+      if (next) moved.set(key, this.#graph.changeVersion(collection, next));
       if (ownsInformer) await this.#ctx.informers.drop(collection);
     }
     if (this.#stopped) return;
     const added = [...present].filter(([key]) => !this.#monitors.has(key));
     for (const [key, r] of added) this.#watch(key, r);
+    for (const [key, nodes] of moved)
+      void this.#monitors.get(key)?.synced.then(() => {
+        for (const node of nodes) if (node.virtual) this.#deletions.add(node.identity.uid);
+      });
     if (added.length === 0) return;
     for (const uid of this.#unresolved) this.#deletions.add(uid);
     this.#unresolved.clear();
@@ -261,13 +265,8 @@ class GarbageCollector implements Controller {
       return;
     }
     // The informer should observe the object, but may miss it during a relist, so check again
-    // later, and as soon as a first list turns out to lack it.
-    if (node.virtual) {
-      const monitor = this.#monitors.get(`${collection.group}/${collection.resource}`);
-      if (monitor?.hasSynced() === false)
-        void monitor.synced.then(() => node.virtual && this.#deletions.add(uid));
-      return { requeueAfter: DISCOVERY_PERIOD };
-    }
+    // later.
+    if (node.virtual) return { requeueAfter: DISCOVERY_PERIOD };
     if (node.deletingDependents) return this.#processDeletingDependentsItem(node);
     const owners: [metaV1.OwnerReference, OwnerState][] = [];
     for (const ref of live.metadata.ownerReferences ?? [])

@@ -145,16 +145,19 @@ export class Graph {
   /**
    * Handles a change of the version in which a kind is watched. No event reports an object that is
    * deleted before the new list, so the kind's nodes count as unobserved until then.
+   * @returns those nodes
    */
-  changeVersion(from: Collection, to: Collection, effects: Effects): void {
+  changeVersion(from: Collection, to: Collection): GraphNode[] {
+    const moved: GraphNode[] = [];
     for (const node of this.#nodes.values()) {
       const { identity } = node;
       if (identity.kind !== from.kind || identity.apiVersion !== apiVersion(from)) continue;
       node.identity = { ...identity, apiVersion: apiVersion(to) };
       node.virtual = true;
       node.beingDeleted = false;
-      if (node.dependents.size > 0) effects.attemptToDelete.add(node);
+      moved.push(node);
     }
+    return moved;
   }
 
   /**
