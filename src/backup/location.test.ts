@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FORMAT } from "../migrations/format.ts";
 import { encodeArchive } from "./archive.ts";
 import { nextBackupName, openLocation, writeNamedBackup } from "./location.ts";
 import { pruneBackups } from "./prune.ts";
@@ -70,6 +71,26 @@ test("--keep keeps the backups of a lost volume, until it is back or deleted", a
   expect(await remaining(2, whole, whole, released, released, released)).toEqual([2, 4, 5]);
   expect(await remaining(1, whole, lost, whole)).toEqual([3]);
   expect(await remaining(1, whole, lost, deleted)).toEqual([3]);
+});
+
+test("--keep keeps the last backup that the kubun before an upgrade can restore", async () => {
+  const by = (version: string, format: number, hasImages?: boolean) =>
+    ({ version, cluster: { ...cluster, format }, hasImages }) as Partial<BackupHeader>;
+  const old = by("1.0.0", FORMAT - 1);
+  const unconverted = by("2.0.0", FORMAT - 1, true);
+  const current = by("2.0.0", FORMAT, true);
+  expect(await remaining(1, old, old, current, current)).toEqual([2, 4]);
+  expect(await remaining(1, old, unconverted, unconverted, current)).toEqual([1, 4]);
+  expect(await remaining(1, old, current, by("2.0.1", FORMAT, true))).toEqual([1, 3]);
+});
+
+test("a backup deletes the partial files of its cluster's interrupted ones", async () => {
+  const parent = mkdtempSync(join(dir, "partial-"));
+  const foreign = "dev-0000000b-20300101T000000Z.backup.0123abcd.partial";
+  for (const name of [`${nameOf(1)}.0123abcd.partial`, `${nameOf(2)}.4567abcd.partial`, foreign])
+    writeFileSync(join(parent, name), "kubunbak");
+  await openLocation(parent, undefined).location.write(nameOf(3), encodeArchive(headerOnly(true)));
+  expect(readdirSync(parent).sort()).toEqual([nameOf(3), foreign]);
 });
 
 test.each([

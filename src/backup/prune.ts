@@ -2,6 +2,7 @@
 
 import { refersTo } from "../cluster/images/needed.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { FORMAT } from "../migrations/format.ts";
 import { errorCode } from "../platform/errors.ts";
 import { decodeArchive } from "./archive.ts";
 import { type BackupLocation, isMissing } from "./location.ts";
@@ -26,7 +27,8 @@ const hasLostVolume = (newest: BackupHeader, old: BackupHeader): boolean =>
   (newest.volumes?.lost ?? []).some((name) => old.volumes?.held.includes(name) ?? true);
 
 /**
- * For each volume and image that `newest` names but lacks, the last backup that has it.
+ * For each volume and image that `newest` names but lacks, the last backup that has it. Also the last
+ * backup of each kubun with an earlier format, which cannot restore the newer ones.
  * @param others newest first
  */
 function lastCopies(
@@ -36,12 +38,18 @@ function lastCopies(
   const copies = new Map<string, string>();
   for (const volume of newest.volumes?.absent ?? []) {
     const last = others.find(({ volumes }) => volumes?.held.includes(volume));
-    if (last) copies.set(last.name, `the volume ${volume}`);
+    if (last) copies.set(last.name, `has the volume ${volume}`);
   }
   for (const image of newest.images?.absent ?? []) {
     const last = others.find(({ images }) => images?.held.some((each) => refersTo(image, each)));
-    if (last) copies.set(last.name, `the image ${image}`);
+    if (last) copies.set(last.name, `has the image ${image}`);
   }
+  // The format alone does not tell: this kubun also backs up clusters that it has not converted yet.
+  const earlier = others.filter(
+    ({ cluster, version }) => cluster.format < FORMAT && version !== newest.version,
+  );
+  for (const [version, [last]] of Map.groupBy(earlier, (each) => each.version))
+    copies.set(last!.name, `kubun ${version} can restore`);
   return copies;
 }
 
@@ -52,7 +60,7 @@ const concernsOnlyTheFile = (error: unknown): boolean =>
 /**
  * Deletes a cluster's oldest backups, so that `keep` remain that have the same parts as `newest`.
  * Backups with other parts are counted apart. One that cannot be read, or has a volume that is now
- * lost, is neither counted nor deleted. The last one with data that `newest` names but lacks stays.
+ * lost, is neither counted nor deleted. Those of `lastCopies` stay.
  *
  * @throws before it deletes anything, unless the location lists `newest` and can read it
  */
@@ -87,6 +95,6 @@ export async function pruneBackups(
   // The oldest goes first, so a failure leaves no gap.
   for (const old of backupsToPrune([...names], cluster, newest, keep).reverse())
     if (needed.has(old))
-      note(`Keeping ${location.displayPath(old)}, the last backup that has ${needed.get(old)}.`);
+      note(`Keeping ${location.displayPath(old)}, the last backup that ${needed.get(old)}.`);
     else await location.delete(old);
 }
