@@ -11,6 +11,7 @@ test.each([
   problem("DnsFailing", "kubernetes.default", "the query failed"),
   problem("PodNetworkDown", "own", "the uplink is gone"),
   problem("NodeNotReady", "own", "container runtime is down"),
+  problem("VolumeMissing", "/volumes/pvc-1", "default/data"),
 ])("$code fails up: $message", (error) => {
   expect(codes(error)).toEqual([error.code]);
 });
@@ -19,7 +20,6 @@ test.each([
   problem("NodeNotReady", "other", "Kubelet stopped posting node status."),
   problem("QuorumLost", "1 of 3", "2 are needed"),
   problem("NodesUninitialized", "own"),
-  problem("VolumeMissing", "/volumes/pvc-1", "default/data"),
   unhealthy(
     "manifests",
     '/m/a.yaml: Widget a: the cluster has no kind "Widget" in "example.com/v1"',

@@ -1,12 +1,11 @@
 // Decides which of a cluster's errors fail `up`. The others wait for the user's next step.
 import type { Problem, ProblemCode } from "../model/problems.ts";
 
-/** Another machine must start, or the user must install or bring back something. */
+/** Another machine must start, or the user must bring something into the running cluster. */
 const awaited: readonly ProblemCode[] = [
   "QuorumLost",
   "ApiServerUnreachable",
   "NodesUninitialized",
-  "VolumeMissing",
   "ImagesMissing",
 ];
 
@@ -15,7 +14,12 @@ const AWAITS_INSTALLATION =
   /^manifests .*(the cluster has no kind|failed calling webhook)|no Service has the IP of its clusterDNS/;
 
 /** These never follow from something that is awaited. */
-const independent: readonly ProblemCode[] = ["NodeCannotStartPods", "DiskFull", "InodesExhausted"];
+const independent: readonly ProblemCode[] = [
+  "NodeCannotStartPods",
+  "VolumeMissing",
+  "DiskFull",
+  "InodesExhausted",
+];
 
 /** @param ownNodes the names of this machine's nodes */
 export function failuresAmong(errors: readonly Problem[], ownNodes: readonly string[]): Problem[] {

@@ -159,9 +159,11 @@ describe.skipIf(lacks(...containers, "busybox", "strace"))("as root", () => {
   describe("on a machine without the image or a registry", () => {
     let other: TestHost;
     const there = shellOf(() => other);
-    const restore = (file: string): Promise<string> => {
+    const restore = (file: string, code = 0): Promise<string> => {
       copyFileSync(join(host.home, file), join(other.home, file));
-      return there(`kubun restore ${file}; kubun up --detach 2>&1`);
+      return there(
+        `kubun restore ${file}; code=0; kubun up --detach 2>&1 || code=$?; test $code = ${code}`,
+      );
     };
     const status = async () => (await other.run(["kubun", "status"])).stdout;
 
@@ -187,7 +189,7 @@ describe.skipIf(lacks(...containers, "busybox", "strace"))("as root", () => {
     });
 
     test("restore and status name the volumes and images that a backup lacks", async () => {
-      expect(await restore("bare.backup")).toMatch(
+      expect(await restore("bare.backup", 1)).toMatch(
         /lacks these local images.*: localhost:1\/ledger:local.*lacks the data of these volumes.*: pvc-\S+, pvc-/s,
       );
       const missing = await status();
