@@ -3,6 +3,7 @@
 
 import { constants, existsSync, mkdirSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
+import { FORMAT } from "../migrations/format.ts";
 import { bridgeName } from "../network/bridge.ts";
 import { type FileLock, tryLockDirectory } from "../platform/file-lock.ts";
 import { logger, onWarningOrError } from "../platform/log.ts";
@@ -137,6 +138,13 @@ async function startMonitored(
   };
 }
 
+/** Whether this start converts the cluster, and `up` will report it as failed although it runs. */
+async function isFailedConversion(cluster: ClusterFile): Promise<boolean> {
+  if (cluster.format === FORMAT || roleOf(cluster) === "worker") return false;
+  const { failsStart, waitUntilHealthy } = await import("./health/wait.ts");
+  return failsStart(await waitUntilHealthy(cluster));
+}
+
 /** Commits the settings of a start, or stops the components and throws if they broke the cluster. */
 async function confirm(
   dir: DataDir,
@@ -154,7 +162,8 @@ async function confirm(
       const failures = await failuresAfterChange(dir.read()!);
       if (failures.length > 0) throw new UnhealthyChange(failures);
     }
-    await commitChange(dir, running.surplusNodes?.indexes ?? []);
+    const keepsFormat = await isFailedConversion(dir.read()!);
+    await commitChange(dir, running.surplusNodes?.indexes ?? [], keepsFormat);
     await running.surplusNodes?.remove();
   } catch (error) {
     await running.stop();

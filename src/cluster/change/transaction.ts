@@ -123,9 +123,17 @@ export async function beginChange(dir: DataDir, plan: SettingsPlan): Promise<voi
 /**
  * Ends every start that has succeeded.
  * @param surplus the indexes of the nodes that the caller removes next
+ * @param keepsFormat leaves the cluster open to the kubun that has started it before
  */
-export async function commitChange(dir: DataDir, surplus: readonly number[]): Promise<void> {
-  const cluster = dir.update((record) => finishMigration(commitTrial(record, surplus), dir.path));
+export async function commitChange(
+  dir: DataDir,
+  surplus: readonly number[],
+  keepsFormat = false,
+): Promise<void> {
+  const cluster = dir.update((record) => {
+    const committed = commitTrial(record, surplus);
+    return keepsFormat ? committed : finishMigration(committed, dir.path);
+  });
   removeWorkingFiles(dir);
   if (existsSync(dir.file(SPEC_FILES_DIR))) await pruneCopies(cluster, dir.path);
   if (historyBytes(cluster) === 0)

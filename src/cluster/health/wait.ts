@@ -32,6 +32,9 @@ export interface Verdict {
   isIncomplete: boolean;
 }
 
+export const failsStart = ({ isIncomplete, failures }: Verdict): boolean =>
+  isIncomplete || failures.length > 0;
+
 export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed: boolean }> {
   const [{ components, problems }, routing] = await Promise.all([
     fetchHealth(cluster),

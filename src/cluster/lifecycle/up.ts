@@ -11,7 +11,7 @@ import { hasBrokenComponent, preventsPods } from "../change/hand-over.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { addKubeconfig, checkKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
 import { versionProblems } from "../health/version.ts";
-import { judge, waitUntilHealthy } from "../health/wait.ts";
+import { failsStart, judge, waitUntilHealthy } from "../health/wait.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import { type MainProcess, type PreloadedProcess, preloadDetached } from "../main-process.ts";
 import type { Change } from "../model/change.ts";
@@ -76,13 +76,13 @@ async function reportHealth(
   kubeconfig: string,
   { options, report }: Command,
 ): Promise<number> {
-  const [{ errors, failures, warnings, isIncomplete }] = await Promise.all([
+  const [verdict] = await Promise.all([
     waitUntilHealthy(dir.read()!),
     report.ready(dir, kubeconfig, options.owner),
   ]);
-  report.problems(warnings);
-  if (errors.length > 0) report.notReady(dir, errors);
-  return isIncomplete || failures.length > 0 ? 1 : 0;
+  report.problems(verdict.warnings);
+  if (verdict.errors.length > 0) report.notReady(dir, verdict.errors);
+  return failsStart(verdict) ? 1 : 0;
 }
 
 /** Converts the request's file paths to the form that cluster.json stores (see `storedPath`). */

@@ -48,6 +48,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("format %d stays until a good start", asy
   store(earlyKind({ format }));
   dir.set({ linkMtu: 1400 });
   expect(stored().format).toBe(format);
+  await commitChange(dir, [], true);
+  expect(stored().format).toBe(format);
   await commitChange(dir, []);
   expect(stored()).toMatchObject({ format: FORMAT, linkMtu: 1400 });
   expect(stored()).not.toHaveProperty("migrated");
