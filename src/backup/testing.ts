@@ -33,6 +33,7 @@ export async function* stream<T>(...items: T[]): AsyncGenerator<T> {
 
 export const settings: ClusterFile = {
   format: 1,
+  kubernetesVersion: "1.35",
   id: "0000000a",
   runDir: "/dev/null/run",
   createdAt: "",

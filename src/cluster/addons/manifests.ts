@@ -78,6 +78,24 @@ async function readObjects(file: string): Promise<KubeObject[]> {
   return objects.map(withoutServerMetadata);
 }
 
+/** What keeps the directory or its manifests from being read, without asking a cluster. */
+export async function unreadableManifests(dir: string): Promise<string[]> {
+  const problems: string[] = [];
+  const names = await readdir(dir, { recursive: true }).catch((error: Error) => {
+    problems.push(error.message);
+    return [];
+  });
+  for (const name of names.filter((each) => !isHidden(each) && isManifest(each)).sort()) {
+    const path = join(dir, name);
+    try {
+      if ((await stat(path)).isFile()) await readObjects(path);
+    } catch (error) {
+      problems.push(`${path}: ${(error as Error).message}`);
+    }
+  }
+  return problems;
+}
+
 /** Returns whether the path is a file. */
 async function logIfFile(path: string): Promise<boolean> {
   const isFile = (await stat(path).catch(() => undefined))?.isFile() ?? false;

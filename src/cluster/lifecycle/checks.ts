@@ -8,6 +8,7 @@ import { checkEndpoints } from "../../client/etcd/external.ts";
 import { clusterFeatures, versionOf } from "../../components/model/features.ts";
 import { gateWarnings } from "../../components/model/gate-warnings.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
+import { FORMAT } from "../../migrations/format.ts";
 import { readText } from "../../platform/files.ts";
 import { isLinux } from "../../platform/system.ts";
 import { checkKeyChange } from "../change/transaction.ts";
@@ -56,6 +57,7 @@ import { fetchStatus } from "../processes/status-socket.ts";
 import { providerOf } from "../providers/choose.ts";
 import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
+import { checkSavedFlags } from "../spec/saved-flags.ts";
 import { checkKubelets } from "./kubelet-settings.ts";
 import { chooseProxyMode, proxyModeInputs, requestedProxyMode } from "./proxy-mode.ts";
 
@@ -175,6 +177,12 @@ export async function checkSpec(
   if (!isMember) await checkIngressAddresses(stored, spec);
   checkPaths(dir, stored, spec);
   if (spec.registry || request.registryUsers) registryUsersOf(spec);
+  const isUpgrade = stored && (stored.format < FORMAT || versionOf(stored) !== versionOf(spec));
+  if (isUpgrade && hasComponentArguments(spec))
+    await checkSavedFlags(stored, spec, async (each) => {
+      await checkArguments(await withFlagRules(each), dir);
+      await checkKubelets(dir, each);
+    });
   const warnings = await checkSpecForAnyMachine(dir, stored, spec, request);
   await checkKubelets(dir, spec);
   if (spec.manifests && spec.manifests !== stored?.manifests && readSourceUse(dir.path))

@@ -1,5 +1,6 @@
 // Says how two specs differ, for `up` and its dry run. It does no I/O.
 
+import { BIND_LOCAL } from "../model/bind-address.ts";
 import { type ClusterSpec, type SettingKey, specSettings } from "../model/spec.ts";
 import { isSameValue, specToValues } from "../model/spec-values.ts";
 import { changedKeys, nameOfSetting } from "./changes.ts";
@@ -16,7 +17,7 @@ const isDefault = (key: SettingKey, value: unknown): boolean => isSameValue(key,
 
 function describeValue(key: SettingKey, given: unknown): string {
   const { fallback, placeholder, show } = specSettings[key] as (typeof specSettings)["port"];
-  const value = given ?? fallback;
+  const value = given ?? (key === "bindAddress" ? BIND_LOCAL : fallback);
   if (value === undefined || /^(""|\[\]|\{\})$/.test(JSON.stringify(value))) return "(none)";
   const text = (placeholder === "DURATION" && show?.(value as number)) || JSON.stringify(value);
   return isDefault(key, given) ? `${text} (default)` : text;

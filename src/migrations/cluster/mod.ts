@@ -50,6 +50,14 @@ export const toStoredRecord = (record: ClusterFile): StoredRecord =>
     ? { ...record, migrated: { format: FORMAT, digest: digestOf(record) } }
     : record;
 
+/** The record with the settings that its release gave it, for showing what a start changes. */
+export const withFormerDefaults = (record: ClusterFile): ClusterFile =>
+  Object.assign(
+    {},
+    ...stepsAfter(steps, record.format).map((step) => step.formerDefaults?.(record)),
+    record,
+  );
+
 /** Why the cluster must not start, with the remedy. It writes nothing. */
 export async function migrationRefusal(
   record: ClusterFile,

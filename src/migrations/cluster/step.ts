@@ -26,6 +26,8 @@ export interface ClusterMigration {
    * @param dataDir undefined for a record without its files, such as a backup's header
    */
   record?(record: ClusterFile, dataDir: string | undefined): ClusterFile;
+  /** The values that absent settings had, where the cluster now gets another default. */
+  formerDefaults?(record: ClusterFile): SavedSettings;
   /** Why the cluster must not start, with the remedy. It writes nothing. */
   refusal?(record: ClusterFile, dataDir: string): string | undefined | Promise<string | undefined>;
   /** Converts files at a start, before its checks if the cluster is stopped, and before any component. */

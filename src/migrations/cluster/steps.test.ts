@@ -4,15 +4,23 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "../../cluster/credentials/pki.ts";
+import { kubunDistribution } from "../../cluster/distribution.ts";
+import { checkSpec } from "../../cluster/lifecycle/checks.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir, newIdentity } from "../../cluster/model/data-dir.ts";
+import { chooseDistributionsBy } from "../../cluster/model/distribution.ts";
+import type { SpecValues } from "../../cluster/model/spec.ts";
 import { specFromValues } from "../../cluster/model/spec-values.ts";
 import { removeFromIndex } from "../../cluster/model/state-index.ts";
 import { checkArguments } from "../../cluster/spec/check.ts";
+import { settingChanges } from "../../cluster/spec/describe.ts";
+import { resolveSpec } from "../../cluster/spec/resolve.ts";
 import { copyOf } from "../../components/model/paths.ts";
 import { FORMAT } from "../format.ts";
-import { migrateRecord } from "./mod.ts";
+import { migrateRecord, withFormerDefaults } from "./mod.ts";
+
+chooseDistributionsBy(async () => kubunDistribution);
 
 const identity = newIdentity();
 const old = (fields: Partial<ClusterFile>): ClusterFile => ({
@@ -111,4 +119,52 @@ test("the registry loses the empty files of interrupted writes, and keeps its ta
   for (const [name, text] of Object.entries(files)) writeFileSync(join(tags, name), text);
   await open();
   expect(readdirSync(tags).sort()).toEqual(["v1", "v1.2.3.tmp"]);
+});
+
+const resolved = (record: ClusterFile, request: SpecValues = {}) =>
+  resolveSpec(record, request, { path: dir.path, state: "stopped", nodeName: "one" });
+
+test("a cluster without a recorded version has 1.35, and can be upgraded", () => {
+  const record = migrateRecord(old({ working: { settings: {} } }));
+  expect(record.kubernetesVersion).toBe("1.35");
+  expect(record.working!.settings.kubernetesVersion).toBe("1.35");
+  for (const kubernetesVersion of ["1.35", "1.36"] as const)
+    expect(resolved(record, { kubernetesVersion })).toMatchObject({ kubernetesVersion });
+  expect(migrateRecord(old({ kubernetesVersion: "1.37" })).kubernetesVersion).toBe("1.37");
+});
+
+test("the defaults that an existing cluster loses count as changes", () => {
+  function changes(fields: Partial<ClusterFile>, request?: SpecValues): string[] {
+    const record = migrateRecord(old({ nodeName: "one", ...fields }));
+    const found = settingChanges(withFormerDefaults(record), resolved(record, request));
+    return found.map(({ text }) => text);
+  }
+  expect(changes({})).toEqual(['--bind-address: "0.0.0.0" -> "local" (default)']);
+  expect(changes({}, { bindAddress: "0.0.0.0" })).toEqual([]);
+  expect(changes({ bindAddress: "local" })).toEqual([]);
+  expect(changes({ format: FORMAT })).toEqual([]);
+  expect(changes({ runtime: "none", simulatedNodes: 1, backupSchedule: "@daily" })).toEqual([
+    "--strict-nodes: false -> true (default)",
+    "--backup-volumes: false -> true (default)",
+    "--backup-images: false -> true (default)",
+  ]);
+});
+
+test("each saved flag that is refused is named with its remedy, and no other", async () => {
+  const record = await open({
+    apiServerArgs: ["tls-cipher-suites=BOGUS", "event-ttl=banana", "min-request-timeout=60"],
+    kubeletArgs: ["tls-min-version=VersionTLS14", "max-pods=50"],
+  });
+  async function remedies(request: SpecValues): Promise<string[]> {
+    const message = await checkSpec(dir, record, resolved(record, request), request).catch(String);
+    return [...String(message).matchAll(/has saved .* remove it with (.*)/g)]
+      .map((m) => m[1]!)
+      .sort();
+  }
+  expect(await remedies({})).toEqual([
+    "apiServer.args event-ttl-",
+    "apiServer.args tls-cipher-suites-",
+    "kubelet.args tls-min-version-",
+  ]);
+  expect(await remedies({ apiServerArgs: [], kubeletArgs: ["max-pods=many"] })).toEqual([]);
 });

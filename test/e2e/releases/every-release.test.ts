@@ -5,12 +5,17 @@
 // @peers releases
 // @reads src/migrations/ src/cluster/model/
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FORMAT } from "../../../src/migrations/format.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { program, run, TestCluster } from "../support/cluster.ts";
-import { checkOutRelease, releaseInHistory, releases } from "../support/release.ts";
+import {
+  checkOutRelease,
+  PREVIOUS_RELEASE,
+  releaseInHistory,
+  releases,
+} from "../support/release.ts";
 import { root } from "../support/tools.ts";
 
 const WRITES = "rename,renameat,renameat2,fdatasync";
@@ -64,9 +69,51 @@ for (const commit of releases)
       expect([format(), kills > 3]).toEqual([FORMAT, true]);
       await kubun("up", "--detach", dataDir, kubeconfig);
       expect(await contents()).toMatchObject(before);
+      await kubun("up", "--detach", dataDir, kubeconfig, "--kubernetes-version=1.36");
       await kubun("down", dataDir);
       const { stderr } = await run([...release.program, "up", "--detach", dataDir, kubeconfig]);
       expect(stderr).toContain("newer version of kubun");
     },
     600_000,
   );
+
+test.skipIf(lacks(await releaseInHistory(PREVIOUS_RELEASE)))(
+  "the previous release opens its cluster after a failed `up`, and keeps its last backup",
+  async () => {
+    await using release = await checkOutRelease(PREVIOUS_RELEASE);
+    await using cluster = await TestCluster.up(["--control-plane-only"], {
+      program: release.program,
+    });
+    const dataDir = `--data-dir=${cluster.dataDir}`;
+    const manifests = join(cluster.dataDir, "manifests");
+    const up = ["up", dataDir, `--kubeconfig=${cluster.kubeconfig}`, `--manifests=${manifests}`];
+    async function expectExit(code: number, command: readonly string[], args: string[], text = "") {
+      cluster.program = [...command];
+      const { stdout, stderr, ...result } = await cluster.kubun(args);
+      expect(result, stdout + stderr).toMatchObject({ code });
+      expect(stdout + stderr).toContain(text);
+    }
+    const backups = join(cluster.dataDir, "backups/");
+    await expectExit(0, release.program, ["backup", backups, dataDir, "--volumes"]);
+    await expectExit(0, release.program, ["down", dataDir]);
+    mkdirSync(manifests);
+    const file = join(manifests, "latin1.yaml");
+    writeFileSync(file, "apiVersion: v1\nkind: Namespace\nmetadata: {name: a} # café\n", "latin1");
+
+    await expectExit(2, program, [...up, "--dry-run"], file);
+    await expectExit(1, program, [...up, "--detach"], file);
+    await expectExit(0, program, ["down", dataDir]);
+    await expectExit(0, release.program, [...up, "--detach"]);
+    await expectExit(0, release.program, ["down", dataDir]);
+
+    rmSync(file);
+    await expectExit(0, program, [...up, "--detach"]);
+    expect(JSON.parse(readFileSync(join(cluster.dataDir, "cluster.json"), "utf8"))).toMatchObject({
+      format: FORMAT,
+      kubernetesVersion: "1.35",
+    });
+    await expectExit(0, program, ["backup", backups, dataDir, "--keep=1"], "can restore");
+    expect(readdirSync(backups)).toHaveLength(2);
+  },
+  600_000,
+);

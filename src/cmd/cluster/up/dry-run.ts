@@ -1,5 +1,7 @@
 // `up --dry-run`: the checks of a start, and the changes that it would make. It writes nothing.
 
+import { resolve } from "node:path";
+import { unreadableManifests } from "../../../cluster/addons/manifests.ts";
 import { checkKubeconfig } from "../../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { stoppedIn, withCommands } from "../../../cluster/lifecycle/change-commands.ts";
 import { checkPlatform } from "../../../cluster/lifecycle/checks.ts";
@@ -12,7 +14,7 @@ import { checkStart } from "../../../cluster/lifecycle/service/checks.ts";
 import { type Reporter, withStoredPaths } from "../../../cluster/lifecycle/up.ts";
 import { stepFor } from "../../../cluster/model/change.ts";
 import { type DataDir, isRunning } from "../../../cluster/model/data-dir.ts";
-import type { SpecValues } from "../../../cluster/model/spec.ts";
+import { type ClusterSpec, isAddonEnabled, type SpecValues } from "../../../cluster/model/spec.ts";
 import { checkMayChange } from "../../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../../cluster/model/title.ts";
 import { isSupervised } from "../../../cluster/processes/supervisor.ts";
@@ -21,6 +23,7 @@ import { editedInputs } from "../../../cluster/spec/copies.ts";
 import { settingChanges } from "../../../cluster/spec/describe.ts";
 import { pathsOf } from "../../../cluster/spec/files.ts";
 import { resolveSpec } from "../../../cluster/spec/resolve.ts";
+import { withFormerDefaults } from "../../../migrations/cluster/mod.ts";
 import { UsageError } from "../../model/flags.ts";
 
 function headings(dir: DataDir, hasChanges: boolean): string[] {
@@ -47,6 +50,14 @@ async function checkCanApply(
   }
 }
 
+/** `up` starts the cluster all the same, and then fails. */
+async function checkManifests(dir: DataDir, spec: ClusterSpec): Promise<void> {
+  if (!spec.manifests || !isAddonEnabled(spec, "manifests")) return;
+  const problems = await unreadableManifests(resolve(dir.path, spec.manifests));
+  if (problems.length > 0)
+    throw new UsageError(`'up' would fail to apply the manifests:\n  ${problems.join("\n  ")}`);
+}
+
 /** @throws UsageError for what `up` would refuse. Whether pods can run is left to `doctor` */
 export async function dryRun(
   dir: DataDir,
@@ -71,8 +82,9 @@ export async function dryRun(
   const { spec, warnings, notes } = await checkStart(chosen, desired, request);
   if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
   warnings.forEach(report.warn);
+  await checkManifests(dir, spec);
 
-  const before = stored ?? resolveSpec(undefined, {}, stoppedIn(dir));
+  const before = stored ? withFormerDefaults(stored) : resolveSpec(undefined, {}, stoppedIn(dir));
   const changes = [
     ...settingChanges({ nodeName: spec.nodeName, ...before }, spec).map(({ text }) => text),
     ...(stored ? await editedInputs(stored, chosen) : []).map((path) => `${path}: edited`),
