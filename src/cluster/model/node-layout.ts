@@ -142,4 +142,4 @@ export function nodeHomes(dir: Directory, cluster: Pick<ClusterFile, "id" | "run
 }
 
 /** The manifests of the add-ons' static pods, which a machine's first node runs. */
-export const addonPodsDir = (runDir: string): string => join(runDir, "static-pods");
+export const addonPodsDir = (runDir: string): string => join(runDir, "addon-pods");
