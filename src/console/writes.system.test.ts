@@ -322,6 +322,15 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     },
   );
 
+  test("the menu of columns closes on a click elsewhere", async () => {
+    await user.navigate("#/configmaps");
+    await user.click(page.getByText("Columns", { exact: true }));
+    await page.getByRole("checkbox", { name: "Age", exact: true }).click();
+    expect(await page.isVisible(".choice fieldset")).toBe(true);
+    await page.click("h1");
+    expect(await page.isVisible(".choice fieldset")).toBe(false);
+  });
+
   test("after the highlighted row is deleted elsewhere, no key acts on another row", async () => {
     for (const i of [1, 2, 3, 4]) await create(MAPS, { metadata: { name: `row-${i}` } });
     await user.navigate("#/configmaps?filter=row-");

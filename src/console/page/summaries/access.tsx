@@ -4,7 +4,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 import { useList } from "../client/objects.ts";
 import { selectorText } from "../client/workloads.ts";
-import { chips, ObjectLink, objectLink, onePerLine, TableCard } from "../ui/parts.tsx";
+import { chips, ObjectLink, objectLink, onePerLine, problemText, TableCard } from "../ui/parts.tsx";
 import { UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
@@ -29,7 +29,7 @@ function Bindings({
       title="Bindings"
       columns={["Binding", "Role", "Subjects"]}
       empty={
-        (local.problem ?? global.problem)?.message ??
+        problemText(local.problem ?? global.problem) ??
         (local.value && global.value && "No bindings.")
       }
       rows={[...(local.value ?? []), ...(global.value ?? [])].filter(matches).map((one) => [

@@ -18,6 +18,7 @@ import {
   ObjectLink,
   objectLink,
   onePerLine,
+  problemText,
   TableCard,
 } from "../ui/parts.tsx";
 import { Pods } from "./pod-list.tsx";
@@ -109,7 +110,7 @@ export const service: Summary<core.Service> = {
           <Endpoints
             slices={slices.value ?? []}
             empty={
-              slices.problem?.message ??
+              problemText(slices.problem) ??
               (slices.value && "No endpoints: connections to this Service fail.")
             }
           />

@@ -16,6 +16,7 @@ import {
   keyValueChips,
   ObjectLink,
   objectLink,
+  problemText,
   TableCard,
   timeAgo,
 } from "../ui/parts.tsx";
@@ -206,7 +207,7 @@ export const cronJob: Summary<batch.CronJob> = {
         <TableCard
           title="Jobs"
           columns={["Name", "Status", "Created", "Duration"]}
-          empty={problem?.message ?? (value && "No Jobs.")}
+          empty={problemText(problem) ?? (value && "No Jobs.")}
           rows={jobs.map((one) => [
             <ObjectLink to={{ apiGroup: "batch", kind: "Job", ...one.metadata }} />,
             <Badge of={healthOf("jobs.batch", one)} />,

@@ -139,6 +139,10 @@ export function Alert({ of }: { of: { message: string } | undefined }) {
   return denial ? <p class="soft">{denial}</p> : <p role="alert">{of.message}</p>;
 }
 
+/** An error as text, for a table that it leaves empty. */
+export const problemText = (problem: { message: string } | undefined): string | undefined =>
+  problem && (describeDenial(problem.message) ?? problem.message);
+
 interface ObjectLinkProps {
   to: Reference;
   /** The namespace of the referring object. */

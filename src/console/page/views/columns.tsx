@@ -1,6 +1,6 @@
 /** @jsxImportSource preact */
 // The visible columns of a kind. They default to kubectl's.
-import { useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Column } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 
@@ -37,6 +37,15 @@ export function ColumnPicker({
   visibleColumns: ReadonlySet<string>;
   onChange(names: ReadonlySet<string>): void;
 }) {
+  const menu = useRef<HTMLDetailsElement>(null);
+  // The open menu covers part of the table.
+  useEffect(() => {
+    const closeIfOutside = ({ target }: Event) => {
+      if (!menu.current!.contains(target as Node)) menu.current!.open = false;
+    };
+    addEventListener("pointerdown", closeIfOutside);
+    return () => removeEventListener("pointerdown", closeIfOutside);
+  }, []);
   const change = (name: string, on: boolean) =>
     onChange(
       new Set(
@@ -46,7 +55,7 @@ export function ColumnPicker({
       ),
     );
   return (
-    <details class="choice">
+    <details ref={menu} class="choice">
       <summary class="button">Columns</summary>
       <fieldset>
         <legend>Visible columns</legend>
