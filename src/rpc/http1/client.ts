@@ -5,10 +5,8 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
-import { FieldFormatter } from "./field-formatter.ts";
-import { FieldLineReader } from "./field-lines.ts";
 import { Input } from "./input.ts";
-import type { HeaderCasing } from "./names.ts";
+import { type HeaderCasing, restoreHeaderCase } from "./names.ts";
 import { type RawBody, type RawExchange, type RawSocket, rawBody, writeIfLarge } from "./raw.ts";
 import { readResponseHead } from "./response-head.ts";
 import { INVALID_VALUE, NAME, TARGET } from "./syntax.ts";
@@ -34,13 +32,6 @@ const HIGH_WATER = 256 * 1024;
  */
 const MAX_UNREAD = 256 * 1024;
 const empty = new Uint8Array(0);
-
-const TE = /^te$/i;
-
-function requestFieldLine(name: string, value: string): string {
-  if (INVALID_VALUE.test(value)) throw new Error(`invalid header ${name.toLowerCase()}`);
-  return TE.test(name) ? "" : `${name}: ${value}\r\n`;
-}
 
 /**
  * A request in flight. Its methods do nothing once the response is complete or the connection is
@@ -114,8 +105,6 @@ export class Http1Client {
   progress = 0;
   readonly #events: Http1ClientEvents;
   readonly #input = new Input();
-  readonly #lines = new FieldLineReader();
-  readonly #formatter = new FieldFormatter(requestFieldLine);
   #call: Http1Call | undefined;
   #paused = false;
   #closed = false;
@@ -148,18 +137,20 @@ export class Http1Client {
     const call = new Http1Call(this, listener);
     const method = fields[1]!;
     if (!NAME.test(method) || !TARGET.test(fields[5]!)) throw new Error("invalid method or path");
-    const lines = this.#formatter.format(fields, 8, headerCasing);
-    let text = `${method} ${fields[5]} HTTP/1.1\r\nHost: ${fields[7]}\r\n${lines}`;
+    let text = `${method} ${fields[5]} HTTP/1.1\r\nHost: ${fields[7]}\r\n`;
     let hasLength = false;
     for (let i = 8; i < fields.length; i += 2) {
       const name = fields[i]!;
+      const value = fields[i + 1]!;
+      if (INVALID_VALUE.test(value)) throw new Error(`invalid header ${name}`);
       if (name === "upgrade") {
         call.framing = "upgrade";
         text += "Connection: Upgrade\r\n";
       } else if (name === "content-length") {
-        call.remainingBodyBytes = Number(fields[i + 1]);
+        call.remainingBodyBytes = Number(value);
         hasLength = true;
       }
+      if (name !== "te") text += `${restoreHeaderCase(name, headerCasing)}: ${value}\r\n`;
     }
     if (call.remainingBodyBytes > 0 && end)
       throw new Error("the request has a Content-Length but no body");
@@ -294,13 +285,7 @@ export class Http1Client {
     if ((text ?? this.#input).length > MAX_HEAD)
       throw new Error("the response's header is too large");
     if (text === undefined) return false;
-    const {
-      fields,
-      headerCasing,
-      status,
-      keepAlive: keep,
-      length,
-    } = readResponseHead(text, this.#lines);
+    const { fields, headerCasing, status, keepAlive: keep, length } = readResponseHead(text);
     if (status === 101) {
       if (call.framing !== "upgrade") throw new Error("the server switched protocols unasked");
       call.framing = "tunnel";

@@ -8,8 +8,6 @@ import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Http1Error } from "./error.ts";
 import { type ExchangeOwner, Http1Exchange, reasonPhrases } from "./exchange.ts";
-import { FieldFormatter } from "./field-formatter.ts";
-import { FieldLineReader } from "./field-lines.ts";
 import { type Head, readHead } from "./head.ts";
 import { Input } from "./input.ts";
 import type { HeaderCasing } from "./names.ts";
@@ -65,12 +63,10 @@ export class Http1Connection implements ExchangeOwner {
   progress = 0;
   lastStreamId = 0;
   readonly proxy: boolean;
-  readonly formatter: FieldFormatter | undefined;
   readonly #events: Http1Events;
   readonly #scheme: string;
   readonly #maxHead: number;
   readonly #input = new Input();
-  readonly #lines = new FieldLineReader();
   #exchange: Http1Exchange | undefined;
   #body: BodyReader | undefined;
   #unread = 0;
@@ -93,7 +89,6 @@ export class Http1Connection implements ExchangeOwner {
     this.#scheme = scheme;
     this.#maxHead = maxHead;
     this.proxy = proxy;
-    this.formatter = proxy ? new FieldFormatter() : undefined;
   }
 
   receive(chunk: Uint8Array): void {
@@ -303,7 +298,7 @@ export class Http1Connection implements ExchangeOwner {
     const text = input.length > 0 ? input.takeRequestHead() : undefined;
     if ((text ?? input).length > this.#maxHead) throw new Http1Error(431, "the head is too long");
     if (text === undefined) return false;
-    this.#start(readHead(text, this.#scheme, this.#lines));
+    this.#start(readHead(text, this.#scheme));
     return true;
   }
 

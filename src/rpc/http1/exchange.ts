@@ -1,15 +1,14 @@
 import type { Exchange } from "../model/exchange.ts";
 import type { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
-import type { FieldFormatter } from "./field-formatter.ts";
 import type { Head } from "./head.ts";
 import { type HeaderCasing, restoreHeaderCase } from "./names.ts";
 import { type RawBody, type RawExchange, type RawSocket, rawBody } from "./raw.ts";
 
 /** The part of Http1Connection that an Http1Exchange calls. */
 export interface ExchangeOwner {
-  /** A proxy's. With it, field names are written as their sender spelled them, not in lower case. */
-  readonly formatter: FieldFormatter | undefined;
+  /** Field names are written as their sender spelled them, instead of in lower case. */
+  readonly proxy: boolean;
   /** The socket, while all output has been written to it. */
   readonly flushedSocket: RawSocket | undefined;
   readonly rawInput: RawBody | undefined;
@@ -91,12 +90,11 @@ export class Http1Exchange implements Exchange, RawExchange {
     const status = fields[1]!;
     let text = `HTTP/1.1 ${status} ${reasonPhrases[status] ?? "Status"}\r\n`;
     let hasContentLength = false;
-    const { formatter } = this.#owner;
-    if (formatter) text += formatter.format(fields, 2, headerCasing);
+    const { proxy } = this.#owner;
     for (let i = 2; i < fields.length; i += 2) {
       const name = fields[i]!;
       if (name === "content-length") hasContentLength = true;
-      if (!formatter) text += `${name}: ${fields[i + 1]}\r\n`;
+      text += `${proxy ? restoreHeaderCase(name, headerCasing) : name}: ${fields[i + 1]}\r\n`;
     }
     const bodiless = this.#isHead || status === "204" || status === "304";
     if (hasContentLength) this.#framing = "length";
@@ -120,7 +118,7 @@ export class Http1Exchange implements Exchange, RawExchange {
   }
 
   #line(name: string, value: string): string {
-    return `${this.#owner.formatter ? restoreHeaderCase(name, undefined) : name}: ${value}\r\n`;
+    return `${this.#owner.proxy ? restoreHeaderCase(name, undefined) : name}: ${value}\r\n`;
   }
 
   sendData(data: Uint8Array, end = false, prefix?: Uint8Array): boolean {

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { FieldLineReader } from "./field-lines.ts";
 
-function readAll(text: string, lines = new FieldLineReader()): (string[] | undefined)[] {
-  lines.start(text, 0);
+function readAll(text: string): (string[] | undefined)[] {
+  const lines = new FieldLineReader(text, 0);
   const fields: (string[] | undefined)[] = [];
   while (!lines.done) {
-    const line = lines.read();
-    fields.push(line && [line.name, line.nameAsReceived, line.value]);
-    if (!line) break;
+    const name = lines.read();
+    fields.push(name && [name.lowerCase, name.asReceived, lines.value]);
+    if (!name) break;
   }
   return fields;
 }
@@ -21,16 +21,6 @@ test("a field has its name in both cases, and its value without surrounding whit
 
 test("names with the same hash are told apart", () => {
   expect(readAll("Aa: 1\r\nBB: 2\r\nAa: 3").map((field) => field?.[1])).toEqual(["Aa", "BB", "Aa"]);
-});
-
-test("a head is read the same whatever the connection's previous head was", () => {
-  const heads = ["a: b", "a: bc", "A: b", "a: b\r\nc: d", "a: b\rc", "a: b\r", "a: b\0", "a:", "a"];
-  for (const before of heads)
-    for (const head of heads) {
-      const lines = new FieldLineReader();
-      readAll(before, lines);
-      expect(readAll(head, lines), JSON.stringify([before, head])).toEqual(readAll(head));
-    }
 });
 
 test.each([

@@ -1,7 +1,7 @@
 // Parses the head of a request (RFC 9112, sections 2 to 6). Ambiguous requests are rejected, to
 // prevent request smuggling.
 import { Http1Error } from "./error.ts";
-import type { FieldLineReader } from "./field-lines.ts";
+import { FieldLineReader } from "./field-lines.ts";
 import type { HeaderCasing } from "./names.ts";
 import { HOST, lineEnd, tokens } from "./syntax.ts";
 
@@ -33,10 +33,9 @@ const ABSOLUTE = /^https?:\/\/([^/?#]+)(.*)$/i;
 
 /**
  * @param text Latin-1, without the empty line at its end
- * @param lines the reader of this connection
  * @throws {Http1Error} for a head that is malformed, or can't be served
  */
-export function readHead(text: string, scheme: string, lines: FieldLineReader): Head {
+export function readHead(text: string, scheme: string): Head {
   if (!REQUEST_LINE.test(text)) throw new Http1Error(400, "malformed request line");
   const end = lineEnd(text, 0);
   const method = text.slice(0, text.indexOf(" "));
@@ -54,12 +53,13 @@ export function readHead(text: string, scheme: string, lines: FieldLineReader): 
   let length: number | undefined;
   let host: string | undefined;
   let hopByHop: Set<string> | undefined;
-  lines.start(text, end + 2);
+  const lines = new FieldLineReader(text, end + 2);
   for (let count = 1; !lines.done; count++) {
     if (count > MAX_FIELDS) throw new Http1Error(431, "too many fields");
     const field = lines.read();
     if (!field) throw new Http1Error(400, "malformed field");
-    const { name, value } = field;
+    const name = field.lowerCase;
+    const { value } = lines;
     switch (name) {
       case "host":
         if (host !== undefined || !HOST.test(value))
@@ -102,7 +102,7 @@ export function readHead(text: string, scheme: string, lines: FieldLineReader): 
         break;
       default:
         fields.push(name, value);
-        headerCasing.push(name, field.nameAsReceived);
+        headerCasing.push(name, field.asReceived);
     }
   }
   if (chunked && length !== undefined)

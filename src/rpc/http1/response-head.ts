@@ -1,7 +1,7 @@
 // The head of a response (RFC 9112, sections 4 to 6). Ambiguous framing is an error:
 // on a pooled connection, it could hand one client the response of another.
 import { withoutFields } from "../model/fields.ts";
-import type { FieldLineReader } from "./field-lines.ts";
+import { FieldLineReader } from "./field-lines.ts";
 import type { HeaderCasing } from "./names.ts";
 import { lineEnd, tokens } from "./syntax.ts";
 
@@ -25,10 +25,9 @@ const LENGTH = /^\d{1,15}$/;
 
 /**
  * @param text Latin-1, without the empty line at its end
- * @param lines the reader of this connection
  * @throws {Error} if the head is malformed
  */
-export function readResponseHead(text: string, lines: FieldLineReader): ResponseHead {
+export function readResponseHead(text: string): ResponseHead {
   if (!STATUS_LINE.test(text)) throw new Error("malformed HTTP response");
   let statusAt = 9;
   while (text[statusAt] === " ") statusAt++;
@@ -40,12 +39,13 @@ export function readResponseHead(text: string, lines: FieldLineReader): Response
   let chunked = false;
   let length: number | undefined;
   let options: Set<string> | undefined;
-  lines.start(text, lineEnd(text, 0) + 2);
+  const lines = new FieldLineReader(text, lineEnd(text, 0) + 2);
   for (let count = 1; !lines.done; count++) {
     if (count > MAX_FIELDS) throw new Error("the response has too many header fields");
     const field = lines.read();
     if (!field) throw new Error("malformed header field in the response");
-    const { name, value } = field;
+    const name = field.lowerCase;
+    const { value } = lines;
     switch (name) {
       case "content-length":
         if (!LENGTH.test(value) || (length !== undefined && length !== Number(value)))
@@ -73,7 +73,7 @@ export function readResponseHead(text: string, lines: FieldLineReader): Response
         break;
       default:
         fields.push(name, value);
-        headerCasing.push(name, field.nameAsReceived);
+        headerCasing.push(name, field.asReceived);
     }
   }
   if (chunked && length !== undefined)
