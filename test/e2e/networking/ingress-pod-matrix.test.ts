@@ -92,14 +92,14 @@ describe.skipIf(lacks(...containers, "kubectl", "curl"))("the Ingress is like a 
       await lab.deploy();
 
       const { runDir } = JSON.parse(await host.sh("cat /var/lib/kubun/clusters/dev/cluster.json"));
-      await host.sh(`mv ${runDir}/static-pods/gateway.json .`);
+      await host.sh(`mv ${runDir}/addon-pods/gateway.json .`);
       await eventually(async () =>
         expect(await lab.answers()).toEqual([
           "503 Service Unavailable: the gateway's pod is not running",
         ]),
       );
       expect(await host.sh("! kubun status --name dev")).toContain("its pod is not running");
-      await host.sh(`mv gateway.json ${runDir}/static-pods/`);
+      await host.sh(`mv gateway.json ${runDir}/addon-pods/`);
       await lab.expectBothPods();
 
       await lab.kubun("up --detach --ingress-http-port 8000");
