@@ -164,7 +164,7 @@ class GarbageCollector implements Controller {
       const isEvents = r.resource === "events" && ["", "events.k8s.io"].includes(r.group);
       if (collectable && !isEvents) present.set(`${r.group}/${r.resource}`, r);
     }
-    const moved = new Map<string, GraphNode[]>();
+    const isFirst = this.#monitors.size === 0;
     for (const [key, monitor] of this.#monitors) {
       const { collection, unsubscribe, ownsInformer } = monitor;
       // A group whose discovery failed may still exist.
@@ -175,16 +175,15 @@ class GarbageCollector implements Controller {
         continue;
       unsubscribe();
       this.#monitors.delete(key);
-      const next = present.get(key);
-      if (next) moved.set(key, this.#graph.changeVersion(collection, next));
+      if (present.has(key)) this.#graph.markUnobserved(collection);
       if (ownsInformer) await this.#ctx.informers.drop(collection);
     }
     if (this.#stopped) return;
     const added = [...present].filter(([key]) => !this.#monitors.has(key));
     for (const [key, r] of added) this.#watch(key, r);
-    for (const [key, nodes] of moved)
+    for (const [key, collection] of isFirst ? [] : added)
       void this.#monitors.get(key)?.synced.then(() => {
-        for (const node of nodes) if (node.virtual) this.#deletions.add(node.identity.uid);
+        this.#processGraphChange((effects) => this.#graph.checkUnobserved(collection, effects));
       });
     if (added.length === 0) return;
     for (const uid of this.#unresolved) this.#deletions.add(uid);

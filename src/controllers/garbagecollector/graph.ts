@@ -1,7 +1,7 @@
 // The graph of owners and dependents, and the work that each change to it causes
 // (k8s.io/kubernetes/pkg/controller/garbagecollector, graph_builder.go).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
-import { apiVersion, type KubeObject } from "../../api/object.ts";
+import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
 import { FOREGROUND_FINALIZER, ORPHAN_FINALIZER } from "./decision.ts";
 import {
@@ -143,21 +143,29 @@ export class Graph {
   }
 
   /**
-   * Handles a change of the version in which a kind is watched. No event reports an object that is
-   * deleted before the new list, so the kind's nodes count as unobserved until then.
-   * @returns those nodes
+   * Handles the end of a watch that continues in another version. No event reports an object that
+   * is deleted before the new list.
    */
-  changeVersion(from: Collection, to: Collection): GraphNode[] {
-    const moved: GraphNode[] = [];
-    for (const node of this.#nodes.values()) {
-      const { identity } = node;
-      if (identity.kind !== from.kind || identity.apiVersion !== apiVersion(from)) continue;
-      node.identity = { ...identity, apiVersion: apiVersion(to) };
+  markUnobserved(collection: Collection): void {
+    for (const node of this.#nodesOf(collection)) {
       node.virtual = true;
       node.beingDeleted = false;
-      moved.push(node);
     }
-    return moved;
+  }
+
+  /** Handles a first list: checks the objects that it lacks, in the version that is served. */
+  checkUnobserved(collection: Collection, effects: Effects): void {
+    for (const node of this.#nodesOf(collection)) {
+      if (!node.virtual) continue;
+      node.identity = { ...node.identity, apiVersion: apiVersion(collection) };
+      effects.attemptToDelete.add(node);
+    }
+  }
+
+  *#nodesOf({ group, kind }: Collection): Iterable<GraphNode> {
+    for (const node of this.#nodes.values())
+      if (node.identity.kind === kind && parseApiVersion(node.identity.apiVersion).group === group)
+        yield node;
   }
 
   /**
