@@ -124,5 +124,7 @@ describe.skipIf(lacks("chromium"))("the Applications view marks nothing", () => 
     await userOf(page).navigate("#/?namespace=default");
     await page.waitForText("Pods\n4\nAll healthy");
     expect(await page.innerText("main")).not.toContain("Needs attention");
+    await userOf(page).navigate("#/pods?namespace=default");
+    await page.until("document.querySelectorAll('.rows .badge.good').length === 4");
   });
 });

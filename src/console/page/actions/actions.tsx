@@ -1,10 +1,11 @@
 /** @jsxImportSource preact */
 // The buttons that change an object.
-import { useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { isSimulatedPod } from "../../../api/rules/simulated.ts";
 import { hasLocalSession } from "../client/api.ts";
-import { type Permission, usePermissions } from "../client/permissions.ts";
+import { type Permission, type Permissions, usePermissions } from "../client/permissions.ts";
 import { isFinished } from "../model/health.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel, useKeys } from "../ui/keys.ts";
@@ -79,6 +80,9 @@ function setFlagAction(
 
 const isFinishedPod = (object: KubeObject): boolean => isFinished(object as core.Pod);
 
+const simulatedReason = (object: KubeObject): string | undefined =>
+  isSimulatedPod(object as core.Pod) ? "The pod is simulated, so no container runs." : undefined;
+
 /** The keyboard shortcuts follow k9s. */
 export const deleteKeys = ["Control+d", "Delete"];
 
@@ -141,6 +145,7 @@ const actions: readonly Action[] = [
     appliesTo: oneOf("pods"),
     requiredPermission: { verb: "patch", subresource: "ephemeralcontainers" },
     Dialog: Debug,
+    disabledReason: simulatedReason,
     isVisible: (object) => !isFinishedPod(object),
   },
   {
@@ -154,8 +159,10 @@ const actions: readonly Action[] = [
     },
     Dialog: Forward,
     isVisible: (object) => !isFinishedPod(object),
-    disabledReason: () =>
-      hasLocalSession() ? undefined : "Port forwarding needs the command kubun console.",
+    disabledReason: (object) =>
+      hasLocalSession()
+        ? simulatedReason(object)
+        : "Port forwarding needs the command kubun console.",
   },
   {
     verb: "Delete",
@@ -194,53 +201,69 @@ export function OpenActionDialog({
   );
 }
 
-/** A button for each action on the object. Their keys work while no dialog is open. */
+export const permissionsOfActions = (kind: Kind): Permission[] =>
+  actions.filter(({ appliesTo }) => appliesTo(kind)).map((one) => one.requiredPermission);
+
+const actionsOn = ({ kind, object }: TabProps): Action[] =>
+  actions.filter(({ appliesTo, isVisible }) => appliesTo(kind) && (isVisible?.(object) ?? true));
+
+export const whyDisabled = (
+  action: Action,
+  object: KubeObject,
+  permissions: Permissions,
+): string | undefined =>
+  permissions.refusal(action.requiredPermission) ?? action.disabledReason?.(object);
+
 export function ActionButtons({
-  kind,
-  object,
+  permissions,
   onSelect,
-}: TabProps & { onSelect(action: Action): void }) {
-  const applicable = actions.filter(({ appliesTo }) => appliesTo(kind));
-  const forbiddenReason = usePermissions(
-    kind,
-    applicable.map(({ requiredPermission }) => requiredPermission),
-    object.metadata.namespace,
-    object.metadata.name,
-  );
-  const visibleActions = applicable.filter(({ isVisible }) => isVisible?.(object) ?? true);
-  const disabledReason = (action: Action) =>
-    forbiddenReason(action.requiredPermission) ?? action.disabledReason?.(object);
-  useKeys((key) => {
-    const action = visibleActions.find(({ keys }) => keys?.includes(key));
-    const text = action && disabledReason(action);
-    if (text) toast.set({ text });
-    else if (action) onSelect(action);
-    return action !== undefined;
-  });
+  ...props
+}: TabProps & { permissions: Permissions; onSelect(action: Action): void }) {
   return (
     <>
-      {visibleActions.map((action) => (
-        <button
-          key={action.verb}
-          type="button"
-          class={action.verb === "Delete" ? "bad" : undefined}
-          disabled={disabledReason(action) !== undefined}
-          title={disabledReason(action)}
-          data-key={action.keys && keyLabel(action.keys[0]!)}
-          onClick={() => onSelect(action)}
-        >
-          {action.verb}
-        </button>
-      ))}
+      {actionsOn(props).map((action) => {
+        const reason = whyDisabled(action, props.object, permissions);
+        return (
+          <button
+            key={action.verb}
+            type="button"
+            class={action.verb === "Delete" ? "bad" : undefined}
+            disabled={!permissions.isKnown || reason !== undefined}
+            title={reason}
+            data-key={action.keys && keyLabel(action.keys[0]!)}
+            onClick={() => onSelect(action)}
+          >
+            {action.verb}
+          </button>
+        );
+      })}
     </>
   );
 }
 
+/** A button for each action on the object. Their keys work while no dialog is open. */
 export function Actions(props: TabProps) {
+  const { kind, object } = props;
+  const { namespace, name } = object.metadata;
+  const permissions = usePermissions(kind, permissionsOfActions(kind), namespace, name);
   const [open, setOpen] = useState<Action>();
+  // A key waits for the permissions, so that a quick one is not lost.
+  const [pressed, setPressed] = useState<Action>();
+  useKeys((key) => {
+    const action = actionsOn(props).find(({ keys }) => keys?.includes(key));
+    if (action) setPressed(action);
+    return action !== undefined;
+  });
+  useLayoutEffect(() => {
+    if (!pressed || !permissions.isKnown) return;
+    const text = whyDisabled(pressed, object, permissions);
+    if (text) toast.set({ text });
+    else setOpen(pressed);
+    setPressed(undefined);
+  }, [pressed, permissions.isKnown]);
   return (
     <div class="actions">
-      <ActionButtons {...props} onSelect={setOpen} />
+      <ActionButtons {...props} permissions={permissions} onSelect={setOpen} />
       {open && <OpenActionDialog {...props} action={open} close={() => setOpen(undefined)} />}
     </div>
   );

@@ -4,13 +4,19 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { useObject } from "../client/objects.ts";
-import { usePermissions } from "../client/permissions.ts";
+import { type Permissions, usePermissions } from "../client/permissions.ts";
 import type { Row } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel, keyName } from "../ui/keys.ts";
 import { toast } from "../ui/open-work.ts";
-import { type Action, ActionButtons, OpenActionDialog } from "./actions.tsx";
-import { shortcutsOf } from "./shortcuts.ts";
+import {
+  type Action,
+  ActionButtons,
+  OpenActionDialog,
+  permissionsOfActions,
+  whyDisabled,
+} from "./actions.tsx";
+import { permissionsOfShortcuts, shortcutsOf } from "./shortcuts.ts";
 
 interface Props {
   kind: Kind;
@@ -23,14 +29,17 @@ function Menu({
   kind,
   row,
   object,
+  permissions,
   onSelect,
   close,
-}: Omit<Props, "action"> & { object: KubeObject; onSelect(action: Action): void }) {
+}: Omit<Props, "action"> & {
+  object: KubeObject;
+  permissions: Permissions;
+  onSelect(action: Action): void;
+}) {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current!.showModal(), []);
   const shortcuts = shortcutsOf(kind, row.namespace, row.name);
-  const needed = shortcuts.flatMap(({ permission }) => permission ?? []);
-  const forbidden = usePermissions(kind, needed, row.namespace, row.name);
   const onKeyDown = (event: KeyboardEvent) => {
     const entries = [...dialog.current!.querySelectorAll<HTMLElement>("[data-key]")];
     const entry = entries.find(({ dataset }) => dataset.key === keyLabel(keyName(event)));
@@ -48,8 +57,8 @@ function Menu({
     >
       <h2 id="row-menu">{row.name}</h2>
       {shortcuts.map(({ key, title, link, permission }) =>
-        permission && forbidden(permission) ? (
-          <button key={key} type="button" disabled title={forbidden(permission)}>
+        permissions.refusal(permission) ? (
+          <button key={key} type="button" disabled title={permissions.refusal(permission)}>
             {title}
           </button>
         ) : (
@@ -58,7 +67,7 @@ function Menu({
           </a>
         ),
       )}
-      <ActionButtons kind={kind} object={object} onSelect={onSelect} />
+      <ActionButtons kind={kind} object={object} permissions={permissions} onSelect={onSelect} />
       <button type="button" onClick={close}>
         Cancel
       </button>
@@ -69,17 +78,28 @@ function Menu({
 export function RowActions({ kind, row, action: initialAction, close }: Props) {
   // Actions need the full object, but a row holds only the table's cells.
   const { object, problem } = useObject(kind, row.namespace, row.name);
+  const needed = [...permissionsOfShortcuts(kind), ...permissionsOfActions(kind)];
+  const permissions = usePermissions(kind, needed, row.namespace, row.name);
   const [action, setAction] = useState(initialAction);
-  const disabledReason = object ? action?.disabledReason?.(object) : problem?.message;
+  const disabledReason = object
+    ? action && whyDisabled(action, object, permissions)
+    : problem?.message;
   useLayoutEffect(() => {
     if (!disabledReason) return;
     toast.set({ text: disabledReason });
     close();
   }, [disabledReason]);
-  if (!object || disabledReason) return null;
+  if (!object || !permissions.isKnown || disabledReason) return null;
   return action ? (
     <OpenActionDialog kind={kind} object={object} action={action} close={close} />
   ) : (
-    <Menu kind={kind} row={row} object={object} onSelect={setAction} close={close} />
+    <Menu
+      kind={kind}
+      row={row}
+      object={object}
+      permissions={permissions}
+      onSelect={setAction}
+      close={close}
+    />
   );
 }

@@ -55,6 +55,9 @@ export const shortcutsOf = (
       link: withQuery(linkTo(kind.id, namespace, name, one.tab), one.query ?? {}),
     }));
 
+export const permissionsOfShortcuts = (kind: Kind): Permission[] =>
+  shortcutsOf(kind, "", "").flatMap(({ permission }) => permission ?? []);
+
 /** Opens the tab for a key, and returns whether the key is a shortcut. */
 export function followShortcut(key: string, ...object: Parameters<typeof shortcutsOf>): boolean {
   const found = shortcutsOf(...object).find((one) => one.key === key);

@@ -22,37 +22,48 @@ function attributesOf(
   return { ...(otherResource ?? { group, resource: plural, name }), ...rest, namespace };
 }
 
-/**
- * Returns a function that explains why an action is forbidden or unsupported. That function returns
- * undefined if the action is allowed or its review is pending.
- */
+export interface Permissions {
+  /** Whether the reviews have been answered. Nothing is allowed before. */
+  isKnown: boolean;
+  allows(permission: Permission | undefined): boolean;
+  /** Why an action is forbidden or unsupported. Undefined also while that is not known. */
+  refusal(permission: Permission | undefined): string | undefined;
+}
+
 export function usePermissions(
   kind: Kind,
   needed: readonly Permission[],
   namespace?: string,
   name?: string,
-): (permission: Permission) => string | undefined {
-  const review = async (permission: Permission, signal: AbortSignal) => {
+): Permissions {
+  const subject = [kind.id, namespace, name].join("/");
+  const review = (permission: Permission, signal: AbortSignal): Promise<Permission[]> => {
     const spec = { resourceAttributes: attributesOf(kind, permission, namespace, name) };
     const body = { apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectAccessReview", spec };
     const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-    return [
-      permission,
-      (await sendJson<{ status: { allowed: boolean } }>("POST", path, body, { signal })).status
-        .allowed,
-    ] as const;
+    return sendJson<{ status: { allowed: boolean } }>("POST", path, body, { signal }).then(
+      ({ status }) => (status.allowed ? [] : [permission]),
+      // A failed review must not lock the user out. The server still judges the action itself.
+      () => [],
+    );
   };
   const { value } = useLoaded(
-    async (signal) =>
-      new Map(
-        await Promise.all([...new Set(needed)].map((permission) => review(permission, signal))),
-      ),
-    [kind, namespace, name],
+    async (signal) => {
+      const answers = await Promise.all([...new Set(needed)].map((one) => review(one, signal)));
+      return { subject, denied: answers.flat() };
+    },
+    [kind, subject],
   );
-  return (permission) => {
-    if (value?.get(permission) !== false)
-      return backend.unsupported.get(permission.subresource ?? "");
+  const isKnown = value?.subject === subject;
+  const refusal: Permissions["refusal"] = (permission) => {
+    if (!permission || !isKnown || !value.denied.includes(permission))
+      return backend.unsupported.get(permission?.subresource ?? "");
     const { verb, resource, subresource } = attributesOf(kind, permission);
     return `You may not ${verb} ${resource}${subresource ? `/${subresource}` : ""}${namespace ? ` in ${namespace}` : ""}.`;
+  };
+  return {
+    isKnown,
+    refusal,
+    allows: (permission) => !permission || (isKnown && !refusal(permission)),
   };
 }

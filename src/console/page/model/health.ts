@@ -76,7 +76,7 @@ export function podRowTone(ready: string, status: string, restarts: string, elap
 }
 
 /** When a container last ended by itself, in milliseconds since the epoch. 0 if none has. */
-function lastExitOf(pod: core.Pod): number {
+export function lastExitOf(pod: core.Pod): number {
   const { containerStatuses = [], initContainerStatuses = [] } = pod.status ?? {};
   const exits = [...containerStatuses, ...initContainerStatuses.filter(({ started }) => started)]
     .flatMap(({ lastState }) => lastState?.terminated ?? [])

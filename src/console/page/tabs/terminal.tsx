@@ -2,6 +2,7 @@
 // A shell in a container.
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { isSimulatedPod } from "../../../api/rules/simulated.ts";
 import { useSharedState } from "../client/shared.ts";
 import { splitCommand } from "../model/command.ts";
 import { terminals } from "../ui/open-work.ts";
@@ -25,7 +26,16 @@ function startSession(pod: core.Pod, container: string, command: string): Termin
   return session;
 }
 
-export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
+export const TerminalTab = ({ object }: TabProps<core.Pod>) =>
+  isSimulatedPod(object) ? (
+    <p class="notice">
+      The pod is simulated, so no container runs. A terminal needs a pod on a real node.
+    </p>
+  ) : (
+    <Shell pod={object} />
+  );
+
+function Shell({ pod }: { pod: core.Pod }) {
   const { metadata, spec } = pod;
   const names = [
     ...spec.containers,

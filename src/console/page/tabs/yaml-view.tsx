@@ -34,7 +34,8 @@ export function YamlTab({ kind, object }: TabProps) {
   const [notice, setNotice] = useState<{ text: string; bad?: boolean }>();
   const [isRunning, setRunning] = useState(false);
   const { query } = useRoute();
-  const forbidden = usePermissions(kind, [update], namespace, name)(update);
+  const permissions = usePermissions(kind, [update], namespace, name);
+  const forbidden = permissions.refusal(update);
 
   useLayoutEffect(() => {
     const close = () =>
@@ -85,6 +86,7 @@ export function YamlTab({ kind, object }: TabProps) {
     event.preventDefault();
     void (review ? apply() : reviewChanges());
   };
+  if (!permissions.isKnown) return null;
   return (
     <section class="fills" onKeyDown={onKeyDown}>
       <div class="bar">

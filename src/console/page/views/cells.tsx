@@ -28,6 +28,27 @@ export interface RowsProps {
  */
 const stateColumn = /^(Status|State|Phase|Condition|Ready|Health|Available)$/i;
 
+const cellOf = (columns: readonly Column[], row: Row, name: string): string =>
+  String(row.cells[columns.findIndex((column) => column.name === name)]);
+
+/** Whether only a recent restart keeps a pod's row from being "good". */
+export function isRestartedPod(
+  kind: Kind,
+  columns: readonly Column[],
+  row: Row,
+  now: number,
+): boolean {
+  if (kind.id !== "pods") return false;
+  const toneWith = (restarts: string) =>
+    podRowTone(
+      cellOf(columns, row, "Ready"),
+      cellOf(columns, row, "Status"),
+      restarts,
+      now - row.receivedAt,
+    );
+  return toneWith("0") !== toneWith(cellOf(columns, row, "Restarts"));
+}
+
 export function cellTone(
   kind: Kind,
   columns: readonly Column[],
@@ -37,8 +58,7 @@ export function cellTone(
 ): Tone {
   const { name, type } = columns[i]!;
   if (type !== "string" || !stateColumn.test(name)) return undefined;
-  const cell = (columnName: string) =>
-    String(row.cells[columns.findIndex((column) => column.name === columnName)]);
+  const cell = (columnName: string) => cellOf(columns, row, columnName);
   if (kind.id === "pods")
     return name === "Status"
       ? podRowTone(cell("Ready"), cell("Status"), cell("Restarts"), now - row.receivedAt)

@@ -111,14 +111,14 @@ export function ObjectView({
       (id !== "placement" || seesAllPods || tab === id) &&
       (kinds?.includes(kind.id) ?? true),
   );
-  const forbidden = usePermissions(
+  const permissions = usePermissions(
     kind,
     kindTabs.flatMap(({ permission }) => permission ?? []),
     namespace,
     name,
   );
   const current = kindTabs.find(({ id }) => id === tab) ?? kindTabs[0]!;
-  const forbiddenReason = current.permission && forbidden(current.permission);
+  const forbiddenReason = permissions.refusal(current.permission);
   return (
     <article class="view">
       <div class="heading">
@@ -139,7 +139,7 @@ export function ObjectView({
       </div>
       <nav class="tabs" aria-label="Views of the object">
         {kindTabs.map((one) => {
-          const disabledReason = one.permission && forbidden(one.permission);
+          const disabledReason = permissions.refusal(one.permission);
           return (
             <a
               key={one.id}
@@ -156,7 +156,7 @@ export function ObjectView({
       {isDeleted && <p role="alert">This {kind.kind} was deleted. Its last state is shown.</p>}
       <Alert of={problem} />
       {forbiddenReason && <p class="soft">{forbiddenReason}</p>}
-      {object && !forbiddenReason && current.Body && (
+      {object && permissions.allows(current.permission) && current.Body && (
         <current.Body kind={kind} object={object as never} />
       )}
       {!current.Body && <ObjectHistory kind={kind} namespace={namespace} name={name} />}

@@ -11,7 +11,8 @@ import { Icon } from "../ui/icons.tsx";
 import { IngressHost } from "../ui/ingress-host.tsx";
 import { useKeys } from "../ui/keys.ts";
 import { linkTo } from "../ui/route.ts";
-import { cellTone, type RowsProps, SortButton, sortOrder } from "./cells.tsx";
+import { cellTone, isRestartedPod, type RowsProps, SortButton, sortOrder } from "./cells.tsx";
+import { RestartedStatus } from "./pod-status.tsx";
 import type { Selection } from "./selection.tsx";
 
 /** Pixels, as in the style sheet. */
@@ -212,6 +213,7 @@ export function Rows({
                 shown={shown}
                 link={linkOf(row)}
                 now={now}
+                isRestarted={isRestartedPod(kind, columns, row, now)}
                 toneAt={(at) => cellTone(kind, columns, row, at, now)}
               />
             </div>
@@ -238,6 +240,7 @@ function Cells({
   shown,
   link,
   now,
+  isRestarted,
   toneAt,
 }: {
   kind: Kind;
@@ -246,6 +249,7 @@ function Cells({
   shown: readonly VisibleColumn[];
   link: string;
   now: number;
+  isRestarted: boolean;
   toneAt(i: number): Tone;
 }) {
   const [name, ...others] = shown;
@@ -271,7 +275,9 @@ function Cells({
         const text = column.textOf(row, now);
         return (
           <div key={column.name} role="cell" class={text === "<none>" ? "soft" : toneAt(i)}>
-            {column.name === "Status" && text ? (
+            {column.name === "Status" && isRestarted ? (
+              <RestartedStatus key={row.uid} kind={kind} row={row} now={now} />
+            ) : column.name === "Status" && text ? (
               <span class={`badge ${toneAt(i) ?? ""}`}>{text}</span>
             ) : isHosts(column) ? (
               hostLinks(text)

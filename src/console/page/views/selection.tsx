@@ -5,8 +5,8 @@ import { useReducer, useRef, useState } from "preact/hooks";
 import { type Action, actionForKey, deleteKeys } from "../actions/actions.tsx";
 import { DeleteAll } from "../actions/delete.tsx";
 import { RowActions } from "../actions/row-actions.tsx";
-import { followShortcut, shortcutsOf } from "../actions/shortcuts.ts";
-import { usePermissions } from "../client/permissions.ts";
+import { followShortcut, permissionsOfShortcuts, shortcutsOf } from "../actions/shortcuts.ts";
+import { type Permissions, usePermissions } from "../client/permissions.ts";
 import type { Row } from "../model/cells.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel } from "../ui/keys.ts";
@@ -35,7 +35,11 @@ export interface Selection {
   /** Runs the action that is bound to a key, and returns whether the key was handled. */
   handleKey(key: string): boolean;
   dialog: ComponentChildren;
+  /** What the user may do with every row of the list. */
+  permissions: Permissions;
 }
+
+const deletion = { verb: "delete" };
 
 export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   // Rows are identified by UID, because indexes change. A ref is used instead of useState, because
@@ -48,11 +52,19 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   if (index >= 0) lastIndex.current = index;
   const [, render] = useReducer<number, void>((n) => n + 1, 0);
   const [dialog, setDialog] = useState<ComponentChildren>();
+  const namespace = useNamespace();
+  const forward = actionForKey(kind, "F");
+  const permissions = usePermissions(
+    kind,
+    [deletion, ...permissionsOfShortcuts(kind), ...(forward ? [forward.requiredPermission] : [])],
+    (kind.namespaced && namespace) || undefined,
+  );
   const close = () => setDialog(undefined);
   const open = (row: Row, action?: Action) =>
     setDialog(<RowActions kind={kind} row={row} action={action} close={close} />);
   const selection: Selection = {
     dialog,
+    permissions,
     current: () => (uids.current ? rows.find(({ uid }) => uid === uids.current) : rows[0]),
     indexAfter(step) {
       const row = selection.current();
@@ -89,7 +101,12 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
       if (dialog) return false;
       const action = actionForKey(kind, key);
       const hasMarked = selection.marked().length > 0;
-      if (action && deleteKeys.includes(key) && (row || hasMarked)) selection.confirmDelete();
+      const isDeletion = action !== undefined && deleteKeys.includes(key);
+      const refusal = permissions.refusal(deletion);
+      if (isDeletion && hasMarked && refusal) toast.set({ text: refusal });
+      // Otherwise the row's own permissions decide, below.
+      else if (isDeletion && (hasMarked || (row && permissions.allows(deletion))))
+        selection.confirmDelete();
       else if (key === "Escape" && hasMarked) selection.mark(rows, false);
       // The key is used up, or the browser would take Ctrl+D for a bookmark.
       else if (!row) return action !== undefined;
@@ -102,21 +119,21 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   return selection;
 }
 
-const deletion = { verb: "delete" };
-
 /**
  * The bar below the list. It shows bulk actions if any rows are marked, and otherwise the keyboard
  * shortcuts.
  */
 export function SelectionBar({ kind, selection }: { kind: Kind; selection: Selection }) {
   const marked = selection.marked();
-  const namespace = useNamespace();
-  const forbidden = usePermissions(kind, [deletion], (kind.namespaced && namespace) || undefined);
-  const canDelete = kind.verbs.includes("delete") && !forbidden(deletion);
+  const { allows } = selection.permissions;
+  const canDelete = kind.verbs.includes("delete") && allows(deletion);
   if (marked.length === 0) {
+    const forward = actionForKey(kind, "F");
     const keys = [
-      ...shortcutsOf(kind, "", "").map(({ key, title }) => [key, title]),
-      ...(actionForKey(kind, "F") ? [["F", "Port forward"]] : []),
+      ...shortcutsOf(kind, "", "")
+        .filter(({ permission }) => allows(permission))
+        .map(({ key, title }) => [key, title]),
+      ...(forward && allows(forward.requiredPermission) ? [["F", "Port forward"]] : []),
       ...(canDelete ? [[deleteKeys[0], "Delete"]] : []),
       ["Space", "Select"],
       ["a", "All actions"],

@@ -87,7 +87,7 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
   }, [matching, sort]);
   const total = table.rows.size;
   const [visibleColumns, setVisibleColumns] = useColumns(kind, columns);
-  const createForbidden = usePermissions(kind, [create], namespace)(create);
+  const permissions = usePermissions(kind, [create], namespace);
   const selection = useSelection(kind, rows);
   useLayoutEffect(() => selection.setCurrent(undefined), [kind, namespace, filter]);
   const sortBy = ({ column, descending }: Sorting) =>
@@ -126,8 +126,8 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
           />
           {kind.verbs.includes("create") &&
             kind.id !== "events" &&
-            (createForbidden ? (
-              <button type="button" disabled title={createForbidden}>
+            (!permissions.allows(create) ? (
+              <button type="button" disabled title={permissions.refusal(create)}>
                 Create
               </button>
             ) : (
