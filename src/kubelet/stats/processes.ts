@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { cgroupFile, cgroups } from "../../platform/linux/cgroup.ts";
 import { ifReadable, procStat } from "../../platform/process-table.ts";
-import { nextTurn } from "../../platform/time/timers.ts";
+import { Slices } from "../../platform/time/slices.ts";
 
 export interface ProcessStats {
   count: number;
@@ -24,9 +24,6 @@ const taskStates: Readonly<Record<string, keyof ProcessStats["tasks"]>> = {
   t: "stopped",
   D: "uninterruptible",
 };
-
-/** Files to read before other work gets a turn. A server can have 100,000 sockets. */
-const READS_PER_TURN = 500;
 
 /** Processes of another PID namespace are listed as 0. */
 const idsIn = (path: string, file: string): number[] =>
@@ -52,16 +49,17 @@ export async function processStats(path: string): Promise<ProcessStats> {
     maxOpenFiles: maxOpenFilesOf(pids),
     tasks: { running: 0, sleeping: 0, stopped: 0, uninterruptible: 0 },
   };
-  let reads = 0;
+  // A server can have 100,000 sockets.
+  const slices = new Slices();
   for (const pid of pids)
     for (const fd of ifReadable(() => readdirSync(`/proc/${pid}/fd`)) ?? []) {
-      if (++reads % READS_PER_TURN === 0) await nextTurn();
+      if (slices.isOver) await slices.pause();
       stats.fileDescriptors++;
       if (ifReadable(() => readlinkSync(`/proc/${pid}/fd/${fd}`))?.startsWith("socket:"))
         stats.sockets++;
     }
   for (const id of idsIn(path, cgroups().version === 2 ? "cgroup.threads" : "tasks")) {
-    if (++reads % READS_PER_TURN === 0) await nextTurn();
+    if (slices.isOver) await slices.pause();
     // /proc/ID/stat would add up the times of all threads of the process, for each of them.
     const stat = ifReadable(() => readFileSync(`/proc/${id}/task/${id}/stat`, "utf8"));
     const state = stat && taskStates[stat[stat.lastIndexOf(")") + 2]!];

@@ -1,5 +1,7 @@
 // Moves values into compressed blocks in the background, and blocks of old revisions on to the
 // scratch file. This changes only where values are held.
+import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { Slices } from "../../platform/time/slices.ts";
 import { type BatchLimits, BatchQueue } from "./batches.ts";
 import {
   Block,
@@ -28,11 +30,6 @@ const defaultLimits: CompressionLimits = {
   batchBytes: 2048 * KIB,
 };
 
-/**
- * The number of blocks to process before yielding to the event loop, which takes about a
- * millisecond.
- */
-const BLOCKS_PER_YIELD = 12;
 /** A block for the heap is discarded if it is larger than this fraction of its values. */
 const MAX_COMPRESSED_FRACTION = 0.6;
 const MAX_BACKOFF_BATCHES = 32;
@@ -44,6 +41,7 @@ export class ValueCompressor {
   readonly #schedule: ScheduleTask;
   readonly #limits: CompressionLimits;
   readonly #disk: Disk | undefined;
+  readonly #clock: Pick<Clock, "elapsed">;
   readonly #cache: BlockCache;
   readonly #current: BatchQueue;
   readonly #old: BatchQueue;
@@ -59,13 +57,18 @@ export class ValueCompressor {
   #backoffBytes = 0;
   #isScheduled = false;
 
-  /** @param disk without it, all blocks stay in the heap */
+  /**
+   * @param disk without it, all blocks stay in the heap
+   * @param clock times the slices of background work
+   */
   constructor(
     codec: BlockCodec,
     schedule: ScheduleTask,
     limits: CompressionLimits = defaultLimits,
     disk?: Disk,
+    clock: Pick<Clock, "elapsed"> = realClock,
   ) {
+    this.#clock = clock;
     this.#codec = codec;
     this.#schedule = schedule;
     this.#limits = limits;
@@ -78,7 +81,7 @@ export class ValueCompressor {
 
   /** Returns a compressor with the same settings, for another store. */
   fork(): ValueCompressor {
-    return new ValueCompressor(this.#codec, this.#schedule, this.#limits, this.#disk);
+    return new ValueCompressor(this.#codec, this.#schedule, this.#limits, this.#disk, this.#clock);
   }
 
   /** Frees the scratch file. The old revisions in it cannot be read afterwards. */
@@ -188,17 +191,19 @@ export class ValueCompressor {
 
   #work(): void {
     this.#isScheduled = false;
-    for (let blocks = 0; blocks < BLOCKS_PER_YIELD && this.#hasWork; ) blocks += this.#step();
+    const slices = new Slices({ clock: this.#clock });
+    while (this.#hasWork) {
+      this.#step();
+      if (slices.isOver) break;
+    }
     this.#scheduleWork();
   }
 
-  /** Returns its cost in blocks. */
-  #step(): number {
-    if (this.#old.hasBlock) return Math.max(1, this.#compressOld() / this.#limits.blockBytes);
-    if (this.#current.hasBlock) this.#compressCurrent();
+  #step(): void {
+    if (this.#old.hasBlock) this.#compressOld();
+    else if (this.#current.hasBlock) this.#compressCurrent();
     else if (this.#staleBlocks.size > 0) this.#repackStaleBlock();
     else this.#spilled!.add(this.#spilled!.nextRetry!);
-    return 1;
   }
 
   #compressCurrent(): void {
@@ -207,8 +212,7 @@ export class ValueCompressor {
     if (compressed) moveInto(new Block(versions, [], compressed, this.#read), versions);
   }
 
-  /** Returns the size of the values. */
-  #compressOld(): number {
+  #compressOld(): void {
     const versions = this.#old.takeBlock();
     const compressed = this.#spilled ? this.#compress(versions) : this.#compressForHeap(versions);
     if (compressed) {
@@ -216,7 +220,6 @@ export class ValueCompressor {
       moveInto(block, versions);
       this.#spilled?.add(block);
     }
-    return totalValueLength(versions);
   }
 
   #compress(versions: readonly Version[]): Uint8Array {

@@ -27,7 +27,13 @@ class SpillingStore implements Disk {
   rereads = 0;
 
   constructor() {
-    this.mvcc.compressor = new ValueCompressor(zstdCodec, this.tasks.schedule, limits, this);
+    this.mvcc.compressor = new ValueCompressor(
+      zstdCodec,
+      this.tasks.schedule,
+      limits,
+      this,
+      this.tasks.clock,
+    );
   }
 
   openScratch(): ScratchSpace {

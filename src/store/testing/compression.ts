@@ -48,6 +48,10 @@ export const newEagerCompressor = (
 export class ManualTasks {
   readonly #tasks: (() => void)[] = [];
   readonly schedule: ScheduleTask = (task) => this.#tasks.push(task);
+  /** The milliseconds that pass between two readings of `clock`. */
+  stepTime = 1 / 16;
+  #time = 0;
+  readonly clock = { elapsed: (): number => (this.#time += this.stepTime) };
 
   runNext(): void {
     this.#tasks.shift()?.();
