@@ -1,7 +1,7 @@
 // Exports a running member's state as an etcd backend file.
 
+import { runCooperatively } from "../../platform/time/steps.ts";
 import { collectVersions } from "../backend/collect.ts";
-import { runCooperatively } from "../backend/slices.ts";
 import { type BoltFile, layOutBoltFile } from "../bolt/writer.ts";
 import type { Member } from "../member/member.ts";
 import { Refused } from "../mvcc/errors.ts";

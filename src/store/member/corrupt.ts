@@ -2,9 +2,9 @@
 // server/etcdserver/corrupt.go).
 import { logger } from "../../platform/log.ts";
 import { every, UNREF } from "../../platform/time/clock.ts";
+import { runCooperatively } from "../../platform/time/steps.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { hashKv } from "../backend/hash.ts";
-import { runCooperatively } from "../backend/slices.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds that another member has to compute its hash. */

@@ -2,6 +2,7 @@
 // WAL if that file fails.
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
+import { runSync } from "../../platform/time/steps.ts";
 import { Replay } from "../consensus/replay.ts";
 import type { Disk } from "../mvcc/spilled.ts";
 import type { Version } from "../mvcc/types.ts";
@@ -56,7 +57,7 @@ export class MemberDisk implements Disk {
       const replay = new Replay(state, new SnapshotTrigger(snapshotCount), 0, 1);
       // A backup may still be reading revisions that were compacted after it began.
       replay.prunes = false;
-      readLog(walDirOf(this.#options), state.index, replay);
+      runSync(readLog(walDirOf(this.#options), state.index, replay));
     } catch (cause) {
       // What was read up to here is still right.
       log.error("Failed to reload old revisions; reads of them fail until a compaction", cause);

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { bootTime } from "../../platform/boot-time.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { runCooperatively, startupSlices } from "../../platform/time/steps.ts";
 import { RaftConsensus } from "../consensus/driver.ts";
 import { Replay } from "../consensus/replay.ts";
 import {
@@ -135,7 +136,7 @@ async function openExistingLog(
   options: ResolvedMemberOptions,
 ): Promise<OpenedLog> {
   const { state } = member;
-  const { wal, replay } = openWal(member, options, () => {
+  const { wal, replay } = await openWal(member, options, () => {
     throw new IncompleteLog(`${walDirOf(options)}: the log was removed during the start`);
   });
   if (options.forceNewCluster) {
@@ -153,7 +154,7 @@ async function joinExistingCluster(
   options: ResolvedMemberOptions,
 ): Promise<OpenedLog> {
   const { identity, members } = await askToJoin(options);
-  const { wal } = openWal(member, options, () => identity);
+  const { wal } = await openWal(member, options, () => identity);
   return options.forceNewCluster ? becomeOnlyMember(member, options, wal) : { wal, peers: members };
 }
 
@@ -164,7 +165,7 @@ async function startNewCluster(
 ): Promise<OpenedLog> {
   const { state, snapshots } = member;
   const { clusterId, memberId, membership } = await describeNewCluster(options);
-  const { wal } = openWal(member, options, () => ({
+  const { wal } = await openWal(member, options, () => ({
     clusterId,
     memberId,
     ...(state.index === 0 ? initialWalRecords(membership) : {}),
@@ -211,13 +212,13 @@ async function saveMembership({ state, snapshots }: MemberParts, wal: Wal): Prom
 }
 
 /** Opens or creates the WAL, and applies its committed entries. */
-function openWal(
+async function openWal(
   { state, snapshotTrigger, clock, metrics }: MemberParts,
   options: ResolvedMemberOptions,
   create: WalOptions["create"],
-): { wal: Wal; replay: Replay } {
+): Promise<{ wal: Wal; replay: Replay }> {
   const replay = new Replay(state, snapshotTrigger, clock.elapsed(), options.catchUpEntries);
-  const wal = Wal.open(walDirOf(options), {
+  const steps = Wal.openInSteps(walDirOf(options), {
     segmentBytes: options.segmentBytes,
     unsafeNoFsync: options.unsafeNoFsync,
     snapshotIndex: state.index,
@@ -226,7 +227,7 @@ function openWal(
     create,
     visit: replay,
   });
-  return { wal, replay };
+  return { wal: await runCooperatively(steps, startupSlices()), replay };
 }
 
 async function findPeers(

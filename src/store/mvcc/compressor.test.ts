@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { runSync } from "../../platform/time/steps.ts";
 import { hashKv } from "../backend/hash.ts";
-import { runSync } from "../backend/slices.ts";
 import { zstdCodec } from "../member/compression.ts";
 import { Random } from "../raft/sim/random.ts";
 import { SnapshotLoader, snapshotOf } from "../snapshot/content.ts";
@@ -34,7 +34,13 @@ class CompressedStore implements BlockCodec {
   decompressions = 0;
 
   constructor(limits?: CompressionLimits) {
-    this.mvcc.compressor = new ValueCompressor(this, this.tasks.schedule, limits);
+    this.mvcc.compressor = new ValueCompressor(
+      this,
+      this.tasks.schedule,
+      limits,
+      undefined,
+      this.tasks.clock,
+    );
   }
 
   compress(input: Uint8Array): Uint8Array {
@@ -168,7 +174,7 @@ test("writes compress nothing, and each background task compresses only a few bl
   const store = filledStore();
   expect(store.compressions).toBe(0);
   store.tasks.runNext();
-  expect(store.compressions).toBeWithin(1, 13);
+  expect(store.compressions).toBe(16);
   store.tasks.runAll();
   expect(store.blockCount).toBe(160);
 });
@@ -281,4 +287,16 @@ test("the values of a compacted snapshot are compressed after it is loaded", () 
   loaded.mvcc.restore(store.mvcc.revision, pairs, []);
   loaded.tasks.runAll();
   expect(loaded.blockCount).toBe(160);
+});
+
+test.each([
+  [1 / 32, 32],
+  [1 / 2, 2],
+  [10, 1],
+])("if a block takes %d ms, a slice compresses %d", (stepTime, blocks) => {
+  const store = filledStore();
+  store.tasks.stepTime = stepTime;
+  const before = store.compressions;
+  store.tasks.runNext();
+  expect(store.compressions - before).toBe(blocks);
 });

@@ -1,11 +1,11 @@
 // Serves the Raft and Peer services on the peer port.
 
 import type { Clock } from "../../platform/time/clock.ts";
+import { runCooperatively } from "../../platform/time/steps.ts";
 import { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import { Raft } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { createRpcServer, type RpcListener, raw, service } from "../../rpc/server.ts";
-import { runCooperatively } from "../backend/slices.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import type { MemberChange } from "../membership/operations.ts";
 import { listenAt } from "../model/listen-error.ts";

@@ -2,6 +2,7 @@
 // modifies nothing.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { runSync } from "../../platform/time/steps.ts";
 import {
   CHUNK_HEADER_SIZE,
   checkSnapshotHeader,
@@ -86,13 +87,15 @@ export function scanLog(dataDir: string, dir: string = join(dataDir, "wal")): Sc
         decodeFrameHeader(bytes, at)?.sequence ??
         0;
       try {
-        reached = scanSegment(
-          path,
-          bytes,
-          sequence,
-          i === segments.length - 1,
-          { entry, hardState() {} },
-          at,
+        reached = runSync(
+          scanSegment(
+            path,
+            bytes,
+            sequence,
+            i === segments.length - 1,
+            { entry, hardState() {} },
+            at,
+          ),
         );
         break;
       } catch (error) {

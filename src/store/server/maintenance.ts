@@ -1,7 +1,7 @@
+import { runCooperatively } from "../../platform/time/steps.ts";
 import { AlarmRequest_AlarmAction, AlarmType, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { runCooperatively } from "../backend/slices.ts";
 import type { Alarm, AlarmKind } from "../model/command.ts";
 import { withRpcErrors } from "../model/rpc-errors.ts";
 import { VERSION } from "../model/version.ts";

@@ -5,6 +5,8 @@ import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { syncDirectory } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
+import { Slices } from "../../platform/time/slices.ts";
+import { startupSlices } from "../../platform/time/steps.ts";
 import type { MemberMetrics } from "../model/metrics.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import { StateMachine } from "../state/machine.ts";
@@ -78,7 +80,7 @@ export class Snapshots {
     mkdirSync(this.dir, { recursive: true, mode: 0o700 });
     const found = newestSnapshot(this.dir);
     if (!found) return;
-    await this.#read(found.path, found, this.#state);
+    await this.#read(found.path, found, this.#state, startupSlices());
   }
 
   /** Loads the newest snapshot, if there is one, into another state, without yielding. */
@@ -122,7 +124,7 @@ export class Snapshots {
     }
     const next = new StateMachine();
     next.mvcc.compressor = this.#state.mvcc.compressor?.fork();
-    await this.#read(path, meta, next, nextTurn).catch((error: unknown) => {
+    await this.#read(path, meta, next, new Slices()).catch((error: unknown) => {
       next.mvcc.compressor?.close();
       throw error;
     });
@@ -200,21 +202,18 @@ export class Snapshots {
     return saved;
   }
 
-  /**
-   * @param into an empty state machine
-   * @param pause awaited between chunks. Without it, loading blocks the event loop.
-   */
+  /** @param into an empty state machine */
   async #read(
     path: string,
     { index, term }: SnapshotId,
     into: StateMachine,
-    pause?: () => Promise<void>,
+    slices: Slices,
   ): Promise<void> {
     const now = this.#clock.elapsed();
     const loader = new SnapshotLoader(into, { index, term });
     await readSnapshot(path, (chunk) => {
       loader.add(chunk, now);
-      return pause?.();
+      return slices.isOver ? slices.pause() : undefined;
     });
     loader.finish();
     this.#newest = { path, meta: { index, term, configuration: into.membership.configuration } };

@@ -1,8 +1,8 @@
 // Checks reads, watches, log replay and snapshots against the model, over random histories.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { runSync } from "../../platform/time/steps.ts";
 import { hashKv } from "../backend/hash.ts";
-import { runSync } from "../backend/slices.ts";
 import { decodeCommand, encodeCommand } from "../model/codec.ts";
 import type { Command } from "../model/command.ts";
 import { Refused } from "../mvcc/errors.ts";

@@ -39,10 +39,15 @@ export interface LogSummary {
 }
 
 /**
- * Visits the records after a snapshot, and changes no file. The directory must have a segment.
+ * Visits the records after a snapshot, yields after each frame, and changes no file. The directory
+ * must have a segment.
  * @throws CorruptFile or IncompleteLog
  */
-export function readLog(dir: string, snapshotIndex: number, visit: LogVisitor): LogSummary {
+export function* readLog(
+  dir: string,
+  snapshotIndex: number,
+  visit: LogVisitor,
+): Generator<void, LogSummary> {
   const segmentFiles = listSegments(dir);
   const segments: Segment[] = [];
   let hardState: HardState = { term: 0, vote: 0n, commit: 0 };
@@ -83,7 +88,7 @@ export function readLog(dir: string, snapshotIndex: number, visit: LogVisitor): 
     }
     if (previous && header.firstIndex <= lastIndex) visit.truncate(header.firstIndex);
     lastIndex = header.firstIndex - 1;
-    const scan = scanSegment(path, bytes, header.firstFrame, i === segmentFiles.length - 1, {
+    const scan = yield* scanSegment(path, bytes, header.firstFrame, i === segmentFiles.length - 1, {
       entry: (entry) => {
         if (entry.index > lastIndex + 1)
           throw new CorruptFile(path, 0, `entry ${entry.index} follows entry ${lastIndex}`);

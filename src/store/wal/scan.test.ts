@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { copyBytes } from "../../platform/bytes.ts";
+import { runSync } from "../../platform/time/steps.ts";
 import { encodeFrame } from "./format.ts";
 import { findFrame, type ScanResult, scanSegment } from "./scan.ts";
 import { entry, filled } from "./testing.ts";
@@ -18,13 +19,15 @@ const flipped = (bytes: Uint8Array, at: number) => bytes.with(at, bytes[at]! ^ 1
 /** Scans a segment whose first frame is 5. */
 function scan(bytes: Uint8Array, isLast = true, from?: number): ScanResult & { visited: number[] } {
   const visited: number[] = [];
-  const result = scanSegment(
-    "log",
-    bytes,
-    5,
-    isLast,
-    { entry: ({ index }) => visited.push(index), hardState() {} },
-    from,
+  const result = runSync(
+    scanSegment(
+      "log",
+      bytes,
+      5,
+      isLast,
+      { entry: ({ index }) => visited.push(index), hardState() {} },
+      from,
+    ),
   );
   return { ...result, visited };
 }

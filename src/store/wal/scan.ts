@@ -25,21 +25,21 @@ export interface ScanResult {
 }
 
 /**
- * Visits the records of a segment in order.
+ * Visits the records of a segment in order, and yields after each frame.
  *
  * @param last whether this is the newest segment, the only one that may end torn
  * @param from the offset at which to start. The frame there must have the sequence number
  *   `firstFrame`.
  * @throws CorruptFile for any damage other than a torn tail
  */
-export function scanSegment(
+export function* scanSegment(
   file: string,
   bytes: Uint8Array,
   firstFrame: number,
   last: boolean,
   visit: RecordVisitor,
   from = SEGMENT_HEADER_SIZE,
-): ScanResult {
+): Generator<void, ScanResult> {
   let at = from;
   let sequence = firstFrame;
   while (at < bytes.length) {
@@ -49,6 +49,7 @@ export function scanSegment(
       decodeBody(file, bytes, at + FRAME_HEADER_SIZE, header, visit);
       at += frameBytes(header.bodyBytes);
       sequence++;
+      yield;
       continue;
     }
     if (allZero(bytes, at, bytes.length)) {

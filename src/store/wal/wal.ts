@@ -15,6 +15,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { fsyncDirectory, fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
+import { runSync } from "../../platform/time/steps.ts";
 import { describeLostEnd, EndMarkWriter, readEndMark } from "./end-mark.ts";
 import { isNoSpace, preallocate } from "./files.ts";
 import {
@@ -28,7 +29,7 @@ import {
   IncompleteLog,
   SEGMENT_HEADER_SIZE,
 } from "./format.ts";
-import { type LogVisitor, readLog } from "./read.ts";
+import { type LogSummary, type LogVisitor, readLog } from "./read.ts";
 import { listSegments, type Segment, saveTail, segmentAt, syncAndDropCache } from "./segments.ts";
 import { SpareSegment } from "./spare.ts";
 import { DataSync, type Syncs, syncHere, syncOnPool } from "./sync.ts";
@@ -97,7 +98,8 @@ export class Wal {
   #removals: Promise<void> = Promise.resolve();
   #fatalError: WalError | undefined;
 
-  private constructor(dir: string, options: WalOptions) {
+  /** @param log undefined if the directory has no segment */
+  private constructor(dir: string, options: WalOptions, log: LogSummary | undefined) {
     this.#dir = dir;
     const disk = new DataSync();
     this.#onSync = options.onSync ?? (() => {});
@@ -105,11 +107,10 @@ export class Wal {
     this.#sync = options.sync ?? ((fd) => disk.sync(fd));
     this.#segmentBytes = options.segmentBytes ?? 16 * 1024 * 1024;
     this.#spare = new SpareSegment(dir, this.#segmentBytes);
-    const segmentFiles = listSegments(dir);
     this.#hardState = { term: 0, vote: 0n, commit: 0 };
     this.#segments = [];
     this.#lastIndex = options.snapshotIndex;
-    if (segmentFiles.length === 0) {
+    if (!log) {
       const { clusterId, memberId, base, hardState } = options.create();
       this.identity = { clusterId, memberId };
       this.#fd = -1;
@@ -120,8 +121,6 @@ export class Wal {
       if (base) this.#lastIndex = base.index;
       return;
     }
-    syncAndDropCache(segmentFiles.at(-1)!.path);
-    const log = readLog(dir, options.snapshotIndex, options.visit);
     const { lastIndex, end, torn, version } = log;
     this.identity = log.identity;
     this.version = log.oldestVersion;
@@ -153,9 +152,17 @@ export class Wal {
    * @throws IncompleteLog if entries are missing
    */
   static open(dir: string, options: WalOptions): Wal {
+    return runSync(Wal.openInSteps(dir, options));
+  }
+
+  /** Like `open`, and yields after each frame that it reads. */
+  static *openInSteps(dir: string, options: WalOptions): Generator<void, Wal> {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     for (const name of readdirSync(dir)) if (name.endsWith(".tmp")) rmSync(join(dir, name));
-    const wal = new Wal(dir, options);
+    const newest = listSegments(dir).at(-1);
+    if (newest) syncAndDropCache(newest.path);
+    const log = newest && (yield* readLog(dir, options.snapshotIndex, options.visit));
+    const wal = new Wal(dir, options, log);
     if (options.endMark) wal.#endMark = new EndMarkWriter(options.endMark, wal.identity);
     wal.#markEnd();
     return wal;
