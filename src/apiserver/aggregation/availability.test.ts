@@ -17,7 +17,7 @@ const service = {
 function problem(spec: object | undefined, slice?: object) {
   const of = (name: string, labels: object, object: object | undefined) => {
     const watchCache = new WatchCache(name);
-    watchCache.reset([], 1);
+    watchCache.startLoad().commit(1);
     const metadata = { name: "other", namespace: "tools", labels };
     if (object) watchCache.apply("tools/other", 2, { metadata, ...object } as KubeObject, 0);
     return watchCache;

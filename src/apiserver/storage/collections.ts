@@ -101,18 +101,18 @@ export class Collections {
     const events = new SnapshotEventBuffer();
     const read = async () => {
       await this.#loaded;
-      const entries: Entry[] = [];
+      const load = watchCache.startLoad();
       const unreadable: UnreadableValue[] = [];
       const from = `${this.#prefix}${watchCache.prefix}/`;
       const revision = await this.#backend.visit(from, (kv) => {
         const key = Buffer.from(kv.key).toString("utf8", from.length);
         const object = this.#decode(watchCache, key, kv);
-        if (object) entries.push(loadedEntry(key, kv, object));
+        if (object) load.add(loadedEntry(key, kv, object));
         else unreadable.push({ watchCache, key, kv });
       });
       // A full reload has superseded this load.
       if (this.#pendingLoads.get(watchCache)?.events !== events) return;
-      watchCache.reset(entries, revision);
+      load.commit(revision);
       for (const value of unreadable) this.#markUnreadable(value);
       this.apply(events.onSnapshot(revision));
       // Lists report the cache's revision, so the collection's history must not start after it.
@@ -133,19 +133,19 @@ export class Collections {
   }
 
   async #load(): Promise<number> {
-    const found = new Map(
-      [...this.#watchCaches.values()].map((watchCache): [WatchCache, Entry[]] => [watchCache, []]),
+    const loads = new Map(
+      [...this.#watchCaches.values()].map((watchCache) => [watchCache, watchCache.startLoad()]),
     );
     const unreadable: UnreadableValue[] = [];
     const revision = await this.#backend.visit(this.#prefix, (kv) => {
       const location = this.#locate(this.#pathOf(kv.key));
       if (!location) return;
       const object = this.#decode(location.watchCache, location.key, kv);
-      if (object) found.get(location.watchCache)?.push(loadedEntry(location.key, kv, object));
+      if (object) loads.get(location.watchCache)?.add(loadedEntry(location.key, kv, object));
       else unreadable.push({ ...location, kv });
     });
-    for (const [watchCache, entries] of found) {
-      watchCache.reset(entries, revision);
+    for (const [watchCache, load] of loads) {
+      load.commit(revision);
       this.#pendingLoads.delete(watchCache);
     }
     for (const value of unreadable) this.#markUnreadable(value);

@@ -1,5 +1,6 @@
 // Indexes objects by field and label values, so that a selector scans only its candidates.
 import { logger } from "../../platform/log.ts";
+import { Slices } from "../../platform/time/slices.ts";
 import type { Entry } from "./entry.ts";
 import { type Row, SortedRows } from "./rows.ts";
 
@@ -34,8 +35,10 @@ export interface IndexTerm {
 const MAX_ON_DEMAND = 16;
 const IDLE_TTL = 300_000;
 
-/** How many rows one lookup adds to a new index. Each takes about a microsecond. */
-export const ROWS_PER_LOOKUP = 20_000;
+/** The milliseconds for which one lookup adds rows to a new index. */
+const BUILD_SLICE = 20;
+/** Reading the clock costs about as much as indexing a row. */
+const ROWS_PER_CLOCK_READ = 1024;
 
 const emptyRows = new SortedRows();
 
@@ -94,14 +97,6 @@ export class Indexer {
     return { rows: index.rows.get(value) ?? emptyRows, indexFunc: index.indexFunc };
   }
 
-  /** Forgets all rows. */
-  clear(): void {
-    for (const [name, index] of this.#all) {
-      if (index.lastUsed === undefined) index.rows.clear();
-      else this.#all.delete(name);
-    }
-  }
-
   /** Indexes a row's new state. */
   onChange(row: Row, now: Entry, before: Entry | undefined): void {
     for (const index of this.#all.values()) {
@@ -146,10 +141,13 @@ function put({ rows }: IndexState, value: string, row: Row): void {
 }
 
 function continueBuilding(index: IndexState): void {
-  for (let i = 0; index.unindexed && i <= ROWS_PER_LOOKUP; i++) {
+  if (!index.unindexed) return;
+  const slices = new Slices({ minimum: BUILD_SLICE });
+  for (let rows = 1; index.unindexed; rows++) {
     const next = index.unindexed.next();
     if (next.done) index.unindexed = undefined;
     else indexRow(index, next.value);
+    if (rows % ROWS_PER_CLOCK_READ === 0 && slices.isOver) return;
   }
 }
 

@@ -3,9 +3,10 @@ import fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
 import { messageSchema } from "../../api/schema.ts";
 import type { KeyValue } from "../../client/etcd/store-client.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
 import { HistoryBudget } from "./history-budget.ts";
-import { type IndexTerm, ROWS_PER_LOOKUP } from "./indexes.ts";
+import type { IndexTerm } from "./indexes.ts";
 import type { ChangeFilter } from "./listeners.ts";
 import type { KeySpan } from "./rows.ts";
 import { type CacheRange, namespaceKeySpan, WatchCache } from "./watch-cache.ts";
@@ -24,6 +25,12 @@ const visited = (b: WatchCache, part: CacheRange) => {
   b.visit(part, (e) => void found.push(e));
   return found;
 };
+
+function load(cache: WatchCache, entry: Entry, revision: number): void {
+  const loading = cache.startLoad();
+  loading.add(entry);
+  loading.commit(revision);
+}
 
 const keysOf = (entries: Entry[]): string[] => entries.map((entry) => entry.key);
 
@@ -53,7 +60,7 @@ const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
 
 test("a change reaches only the listeners for its namespace and its old and new node", () => {
   const b = watchCache();
-  b.reset([new Entry("a/x", 1, pod("a", "x", "n1", 1))], 1);
+  load(b, new Entry("a/x", 1, pod("a", "x", "n1", 1)), 1);
   const received: string[] = [];
   const listen = (what: string, concern: ChangeFilter) =>
     b.listen((c) => received.push(`${what} ${c.type}`), concern);
@@ -77,7 +84,7 @@ test("a change reaches only the listeners for its namespace and its old and new 
 
 test("a deletion carries the last state under its own revision", () => {
   const b = watchCache();
-  b.reset([new Entry("a/x", 1, pod("a", "x", "n", 1))], 1);
+  load(b, new Entry("a/x", 1, pod("a", "x", "n", 1)), 1);
   const change = b.apply("a/x", 7, undefined, 0)!;
   expect([change.type, change.revision, change.entry.revision]).toEqual(["DELETED", 7, 7]);
   expect(change.entry.object.metadata).toEqual({ namespace: "a", name: "x", resourceVersion: "7" });
@@ -107,14 +114,14 @@ test("reset leaves nothing of the contents and the history before it", () => {
   write(b, "a/kept", "n1");
   write(b, "a/old", undefined, 80_000);
   b.unreadable.set("a/secret", undecrypted("a/secret"));
-  b.reset([new Entry("a/kept", 150, pod("a", "kept", "n2", 150))], 200);
+  load(b, new Entry("a/kept", 150, pod("a", "kept", "n2", 150)), 200);
   expect([keysOf(b.all()), b.size, b.count({ from: "" })]).toEqual([["a/kept"], 1, 1]);
   expect([b.byIndex("spec.nodeName", "n1"), b.unreadable.size]).toEqual([[], 0]);
   expect([b.changesAfter(199), b.changesAfter(200)]).toEqual([undefined, []]);
   write(b, "a/new", "n1");
   expect(history(b)).toEqual([201]);
   const { generation } = b;
-  b.reset([], 300);
+  b.startLoad().commit(300);
   expect([b.generation > generation, b.get("a/kept")]).toEqual([true, undefined]);
 });
 
@@ -180,7 +187,7 @@ describe("visit", () => {
 describe("history", () => {
   test("returns the changes after a revision, and reports when they have been evicted", () => {
     const b = watchCache();
-    b.reset([], 10);
+    b.startLoad().commit(10);
     for (let rv = 11; rv <= 20; rv++) b.apply(`a/p${rv}`, rv, pod("a", `p${rv}`, "n", rv), 0);
     expect(b.changesAfter(17)?.map((c) => c.revision)).toEqual([18, 19, 20]);
     expect(b.changesAfter(10)).toHaveLength(10);
@@ -190,7 +197,7 @@ describe("history", () => {
 
   test("forgets what is older than 75 s, but keeps a hundred changes", () => {
     const b = watchCache();
-    b.reset([], 0);
+    b.startLoad().commit(0);
     for (let rv = 1; rv <= 300; rv++) b.apply("a/p", rv, pod("a", "p", "n", rv), 0);
     expect(b.changesAfter(0)).toHaveLength(300);
     b.apply("a/p", 301, pod("a", "p", "n", 301), 80_000);
@@ -232,7 +239,7 @@ describe("history", () => {
   });
 
   test.each<[string, (cache: WatchCache) => void]>([
-    ["reset", (cache) => cache.reset([], 10)],
+    ["reset", (cache) => cache.startLoad().commit(10)],
     ["dropHistory", (cache) => cache.dropHistory(10)],
   ])("starts again after %s, with its whole limit of bytes", (_, discard) => {
     const b = new WatchCache("pods", {}, new HistoryBudget(100));
@@ -271,7 +278,7 @@ describe("history", () => {
 
   test("never starts earlier after dropHistory", () => {
     const b = watchCache();
-    b.reset([], 10);
+    b.startLoad().commit(10);
     b.dropHistory(5);
     expect(b.oldestRevision).toBe(10);
   });
@@ -317,7 +324,7 @@ test("replaying the changes gives the same result as a list, by every index", ()
       fc.integer({ min: 0, max: 59 }),
       (steps, from) => {
         const b = watchCache();
-        b.reset([], 0);
+        b.startLoad().commit(0);
         const mirror = new Map<string, Entry>();
         const apply = (c: WatchCacheEvent) =>
           void (c.type === "DELETED"
@@ -352,7 +359,7 @@ test("replaying the changes gives the same result as a list, by every index", ()
 
 test("history expires even without new changes", () => {
   const b = watchCache();
-  b.reset([], 0);
+  b.startLoad().commit(0);
   for (let rv = 1; rv <= 5000; rv++) b.apply("a/x", rv, pod("a", "x", "n", rv), 0);
   expect(b.changesAfter(1)).toHaveLength(4999);
   b.expire(74_000);
@@ -364,7 +371,7 @@ test("history expires even without new changes", () => {
 
 test("old revisions drop their cached encodings, and the current one keeps them", () => {
   const b = watchCache();
-  b.reset([], 0);
+  b.startLoad().commit(0);
   const old = b.apply("a/x", 1, pod("a", "x", "n", 1), 0)!.entry;
   const current = b.apply("a/x", 2, pod("a", "x", "n", 2), 0)!.entry;
   const [first, second] = [old.json(schema), current.json(schema)];
@@ -378,7 +385,7 @@ test("old revisions drop their cached encodings, and the current one keeps them"
 
 test("a deleted object and its last state drop their encodings after 75 s", () => {
   const b = watchCache();
-  b.reset([new Entry("a/x", 1, pod("a", "x", "n", 1))], 1);
+  load(b, new Entry("a/x", 1, pod("a", "x", "n", 1)), 1);
   const { entry, before } = write(b, "a/x", undefined, 1000);
   const states = [entry, before!];
   const encodings = states.map((state) => state.json(schema));
@@ -401,7 +408,7 @@ test("every retained revision can be listed, from any key and by index", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 250 }), fc.nat(), (steps, first) => {
       const b = watchCache();
-      b.reset([], 0);
+      b.startLoad().commit(0);
       const then: Entry[][] = [[]];
       steps.forEach((s, i) => {
         const key = `${s.ns}/${s.name}`;
@@ -434,11 +441,12 @@ test("every retained revision can be listed, from any key and by index", () => {
   );
 });
 
-test("a large index is built by several lookups, which see the changes between them", () => {
+test("a slow index is built in timed slices by several lookups, which see the changes between them", () => {
   const b = new WatchCache("pods");
-  const size = 2.5 * ROWS_PER_LOOKUP;
+  const size = 5000;
   for (let i = 0; i < size; i++) b.apply(`a/${i}`, i + 1, pod("a", `${i}`, "other", i + 1), 0);
   let calls = 0;
+  using _clock = jest.spyOn(realClock, "elapsed").mockImplementation(() => calls / 100);
   const indexFunc = (entry: Entry): string | undefined => {
     calls++;
     return nodeOf(entry);
@@ -451,7 +459,22 @@ test("a large index is built by several lookups, which see the changes between t
     calls = 0;
     const found = visited(b, { from: "", indexTerms }).filter((entry) => nodeOf(entry) === "n");
     expect(new Set(keysOf(found))).toEqual(wanted);
-    expect(calls).toBeLessThan(ROWS_PER_LOOKUP + 10);
+    expect(calls).toBeLessThan(2100);
   }
   expect(visited(b, { from: "", indexTerms })).toHaveLength(4);
+});
+
+test("a load indexes each object as it arrives, and shows none before it is committed", () => {
+  const indexFunc = jest.fn(nodeOf);
+  const cache = new WatchCache("pods", { node: indexFunc });
+  write(cache, "a/old", "n");
+  const loading = cache.startLoad();
+  for (const name of ["x", "y"]) loading.add(new Entry(`a/${name}`, 5, pod("a", name, "n", 5)));
+  const contents = () => [cache.size, keysOf(cache.all()), keysOf(cache.byIndex("node", "n"))];
+  expect(contents()).toEqual([1, ["a/old"], ["a/old"]]);
+  indexFunc.mockClear();
+  loading.commit(7);
+  expect(indexFunc).not.toHaveBeenCalled();
+  expect(contents()).toEqual([2, ["a/x", "a/y"], ["a/x", "a/y"]]);
+  expect([cache.oldestRevision, history(cache)]).toEqual([7, []]);
 });

@@ -32,6 +32,13 @@ export interface CacheRange extends KeySpan {
   readonly indexTerms?: readonly IndexTerm[];
 }
 
+/** A snapshot that is sorted and indexed as it arrives, so that no step takes long. */
+export interface CacheLoad {
+  add(entry: Entry): void;
+  /** Replaces the cache's contents. Its history starts after `revision`. Call it once, and last. */
+  commit(revision: number): void;
+}
+
 export const namespaceKeySpan = (namespace: string | undefined): KeySpan =>
   namespace === undefined ? { from: "" } : { from: `${namespace}/`, end: `${namespace}0` };
 
@@ -49,11 +56,12 @@ export class WatchCache {
    * conditions, and shares them.
    */
   lastModifiedObject: Entry["object"] | undefined;
-  readonly #rows = new Map<string, Row>();
-  readonly #sorted = new SortedRows();
+  #rows = new Map<string, Row>();
+  #sorted = new SortedRows();
   /** The rows of deleted objects, which are kept to serve lists at earlier revisions. */
   readonly #deleted = new SortedRows();
-  readonly #indexer: Indexer;
+  readonly #permanentIndexes: Record<string, IndexFunc>;
+  #indexer: Indexer;
   readonly #listeners = new Listeners();
   readonly #historyBudget: HistoryBudget;
   #size = 0;
@@ -76,6 +84,7 @@ export class WatchCache {
     this.#encodings = encodings;
     this.prefix = prefix;
     this.#historyBudget = historyBudget;
+    this.#permanentIndexes = indexes;
     this.#indexer = new Indexer(indexes);
   }
 
@@ -172,20 +181,27 @@ export class WatchCache {
     return count;
   }
 
-  /** Replaces the contents with a snapshot. The history starts after its revision. */
-  reset(entries: Iterable<Entry>, revision: number): void {
+  /** Starts to load a snapshot. Readers see the present contents until it is committed. */
+  startLoad(): CacheLoad {
+    const next = new WatchCache(this.prefix, this.#permanentIndexes, undefined, this.#encodings);
+    return {
+      add: (entry) => void next.#put(entry),
+      commit: (revision) => this.#replaceWith(next, revision),
+    };
+  }
+
+  #replaceWith(next: WatchCache, revision: number): void {
     this.#generation++;
     this.unreadable.clear();
-    this.#rows.clear();
-    this.#sorted.clear();
+    this.#rows = next.#rows;
+    this.#sorted = next.#sorted;
+    this.#indexer = next.#indexer;
+    this.#size = next.#size;
     this.#deleted.clear();
-    this.#indexer.clear();
     this.#ring = [];
     this.#historyBudget.remove(this);
     this.#head = 0;
     this.#oldestRevision = revision;
-    this.#size = 0;
-    for (const entry of entries) this.#put(entry);
   }
 
   /** Puts a key, or deletes it if there is no object, and notifies the matching listeners. */

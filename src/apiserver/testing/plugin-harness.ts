@@ -84,7 +84,9 @@ export class PluginHarness {
     const entries = (objects as KubeObject[]).map(
       (object) => new Entry(objectKey(object.metadata.namespace, object.metadata.name!), 1, object),
     );
-    this.resource(kind).watchCache.reset(entries, 1);
+    const load = this.resource(kind).watchCache.startLoad();
+    for (const entry of entries) load.add(entry);
+    load.commit(1);
     return this;
   }
 

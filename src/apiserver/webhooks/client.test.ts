@@ -49,7 +49,7 @@ afterAll(() => server?.stop(true));
 function collections(ready = true) {
   const of = (name: string, object: object) => {
     const watchCache = new WatchCache(name);
-    watchCache.reset([], 1);
+    watchCache.startLoad().commit(1);
     watchCache.apply(
       "tools/hook",
       2,
