@@ -216,6 +216,11 @@ export class EventSplitter {
     this.#codec = codec;
   }
 
+  /** Whether the chunks so far ended with a whole event. */
+  get isBetweenEvents(): boolean {
+    return this.#partialFrame === undefined;
+  }
+
   /** Yields the events that end in this chunk, in batches. Throws at an ERROR event. */
   *push(chunk: Uint8Array): Generator<EncodedEvent[]> {
     const bytes = this.#partialFrame ? Buffer.concat([this.#partialFrame, chunk]) : bufferOf(chunk);

@@ -38,19 +38,8 @@ function writeEvent(writer: ReverseWriter, { type, object }: EncodedEvent): void
 export const kubeObject = (object: EncodedObject): PreparedMessage =>
   message((writer) => writeObject(writer, object));
 
-const MIN_SHARED_BYTES = 64 * 1024;
-/** Watches share the REST frame of a large event, and through it the message. */
-const sharedEvents = new WeakMap<ArrayBufferLike, { offset: number; prepared: PreparedMessage }>();
-
-export function watchEvent(event: EncodedEvent): PreparedMessage {
-  const { bytes } = event.object;
-  const isLarge = bytes.length >= MIN_SHARED_BYTES;
-  const shared = isLarge ? sharedEvents.get(bytes.buffer) : undefined;
-  if (shared && shared.offset === bytes.byteOffset) return shared.prepared;
-  const prepared = message((writer) => writeEvent(writer, event));
-  if (isLarge) sharedEvents.set(bytes.buffer, { offset: bytes.byteOffset, prepared });
-  return prepared;
-}
+export const watchEvent = (event: EncodedEvent): PreparedMessage =>
+  message((writer) => writeEvent(writer, event));
 
 const pageResponse = (page: ListPage): PreparedMessage =>
   message((writer) => {

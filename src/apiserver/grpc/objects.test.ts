@@ -1,7 +1,7 @@
 // The writes and the shared watches of Objects, as a generated client sends them.
 //
 // @integration
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import {
   Code,
@@ -18,6 +18,7 @@ import {
 } from "../../client/services.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { eventually } from "../../testing/until.ts";
+import { fanOut } from "../http/watch-sender.ts";
 import { send } from "../testing/raw-requests.ts";
 import { startKubelet } from "./testing/kubelet.ts";
 
@@ -219,4 +220,34 @@ test("only a stream's own user can change its watches, and each fails alone", as
   await objects.updateWatches({ streamId, cancel: [1] });
   await reading;
   await expect(objects.updateWatches({ streamId })).rejects.toMatchObject({ code: Code.NotFound });
+});
+
+test("Watch and WatchMany use the fan-out, keep the order of large events, and end when canceled", async () => {
+  using sends = spyOn(fanOut, "send");
+  const canceled = new AbortController();
+  const options = { signal: canceled.signal };
+  const request = { ...configMaps, labelSelector: "fan=out" };
+  const single: string[] = [];
+  const many: string[] = [];
+  const readSingle = async (): Promise<void> => {
+    for await (const { object } of objects.watch(request, options))
+      single.push(parse(object!).metadata.name);
+  };
+  const readMany = async (): Promise<void> => {
+    for await (const { events } of objects.watchMany({ watches: { 1: request } }, options))
+      for (const { object } of events) many.push(parse(object!).metadata.name);
+  };
+  const reading = Promise.allSettled([readSingle(), readMany()]);
+  await eventually(() => expect(sends).toHaveBeenCalledTimes(2));
+  const names = ["a", "b", "c", "d"];
+  for (const [i, name] of names.entries()) {
+    const data = { text: "x".repeat(i % 2 ? 1 : 500_000) };
+    const object = json({ metadata: { name, labels: { fan: "out" } }, data });
+    await objects.create({ ...configMaps, object });
+  }
+  await eventually(() => expect([single, many]).toEqual([names, names]));
+  canceled.abort();
+  await reading;
+  await Promise.all(sends.mock.results.map(({ value }) => value));
+  expect(sends.mock.calls.map(([watcher]) => watcher.hasEnded)).toEqual([true, true]);
 });

@@ -12,10 +12,9 @@ import {
 import { type PreparedMessage, raw } from "../../rpc/model/raw.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { bodyOf } from "./bodies.ts";
-import { codecFor, EventSplitter } from "./codecs.ts";
+import { codecFor } from "./codecs.ts";
 import { invalidArgument } from "./errors.ts";
-import { withHeartbeats } from "./heartbeats.ts";
-import { deleteResponse, kubeObject, listResponse, watchEvent } from "./messages.ts";
+import { deleteResponse, kubeObject, listResponse } from "./messages.ts";
 import {
   acceptOf,
   contentTypeOf,
@@ -27,7 +26,8 @@ import {
 } from "./options.ts";
 import type { ObjectLocation, RestPathResolver } from "./paths.ts";
 import type { Caller, RestBridge, RestRequest } from "./rest.ts";
-import { WatchStreams } from "./watch-streams.ts";
+import { WatchCall } from "./watch-call.ts";
+import { type RunWatch, WatchStreams } from "./watch-streams.ts";
 
 const JSON_TYPE = "application/json";
 
@@ -76,17 +76,9 @@ export function objectsService(rest: RestBridge, paths: RestPathResolver): Servi
     path: (await pathFor(caller, request)) + watchQuery(request),
   });
 
-  const streams = new WatchStreams(
-    async (caller, request, receiver) =>
-      rest.pipe(caller, await restWatchOf(caller, request), receiver),
-    (caller) => rest.identify(caller),
-  );
-
-  async function* watch(request: WatchRequest, caller: Caller): AsyncGenerator<PreparedMessage> {
-    const splitter = new EventSplitter(codecFor(request.encoding));
-    for await (const chunk of rest.stream(caller, await restWatchOf(caller, request)))
-      for (const events of splitter.push(chunk)) yield* events.map(watchEvent);
-  }
+  const runWatch: RunWatch = async (caller, request, receiver) =>
+    rest.pipe(caller, await restWatchOf(caller, request), receiver);
+  const streams = new WatchStreams(runWatch, (caller) => rest.identify(caller));
 
   return service(Objects, {
     async get(request, context) {
@@ -103,7 +95,7 @@ export function objectsService(rest: RestBridge, paths: RestPathResolver): Servi
       return listResponse(codec, await rest.list(context, { path, accept }));
     },
 
-    watch: (request, context) => withHeartbeats(request, watch(request, context)),
+    watch: raw((call) => new WatchCall(call, runWatch)),
 
     watchMany: raw((call) => streams.open(call)),
 

@@ -153,6 +153,7 @@ export class RestBridge {
     let failure: unknown;
     const sink: Sink = {
       signal: incoming.signal,
+      connection: context.client,
       onShutdown: this.#shutdownHooks.onShutdown,
       flush() {},
       write(chunk) {

@@ -1,5 +1,5 @@
 // WatchMany and UpdateWatches: many watches on one stream. Each is a REST request of its own.
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { internalError, unauthorized } from "../../api/status.ts";
 import {
   HEARTBEAT_INTERVAL,
@@ -17,22 +17,29 @@ import {
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import type { RawCall, RawListener, RawMessage } from "../../rpc/model/raw.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { codecFor, EventSplitter } from "./codecs.ts";
+import { codecFor } from "./codecs.ts";
 import { invalidArgument, rpcErrorFromStatus } from "./errors.ts";
-import { watchManyEvents } from "./messages.ts";
 import type { BodyReceiver, Caller } from "./rest.ts";
+import { WatchMessages } from "./watch-messages.ts";
 
 type WatchRequests = Readonly<Record<number, WatchRequest>>;
 /** Resolves when the watch has ended. */
-type RunWatch = (caller: Caller, request: WatchRequest, receiver: BodyReceiver) => Promise<void>;
+export type RunWatch = (
+  caller: Caller,
+  request: WatchRequest,
+  receiver: BodyReceiver,
+) => Promise<void>;
 type Identify = (caller: Caller) => Promise<string | undefined>;
 
 const encode = (response: MessageInitShape<typeof WatchManyResponseSchema>): Uint8Array =>
   toBinary(WatchManyResponseSchema, create(WatchManyResponseSchema, response));
 
-function watchesOf(request: Uint8Array): WatchRequests {
+export function decodeRequest<Desc extends DescMessage>(
+  schema: Desc,
+  request: Uint8Array,
+): MessageShape<Desc> {
   try {
-    return fromBinary(WatchManyRequestSchema, request).watches;
+    return fromBinary(schema, request);
   } catch (error) {
     throw invalidArgument(`failed to decode the request: ${(error as Error).message}`);
   }
@@ -69,7 +76,7 @@ class WatchStream implements RawListener {
   }
 
   message(request: Uint8Array): void {
-    const watches = watchesOf(request);
+    const { watches } = decodeRequest(WatchManyRequestSchema, request);
     if (Object.keys(watches).length === 0) throw invalidArgument("the watches are missing");
     this.update(this.#call, watches, []);
     this.#openStreams.set(this.#id, this);
@@ -149,13 +156,14 @@ class WatchStream implements RawListener {
   }
 
   async #forward(caller: Caller, watchId: number, request: WatchRequest): Promise<void> {
-    const splitter = new EventSplitter(codecFor(request.encoding));
+    const send = (message: RawMessage): void => this.#send(message);
+    const messages = new WatchMessages(codecFor(request.encoding), watchId, send);
     await this.#runWatch(caller, request, {
       opened: () => {
         if (!caller.signal.aborted) this.#send(encode({ watchId, opened: true }));
       },
       write: (chunk) => {
-        for (const events of splitter.push(chunk)) this.#send(watchManyEvents(watchId, events));
+        messages.write(chunk);
         return this.#whenDrained(watchId);
       },
     });

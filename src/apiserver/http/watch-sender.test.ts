@@ -22,7 +22,7 @@ class Fixture {
   backpressure: Promise<void> | undefined;
   readonly watches: { watcher: Watcher; chunks: Uint8Array[]; done: Promise<void> }[];
 
-  constructor(count: number) {
+  constructor(count: number, isByteStream = true) {
     const clock = { elapsed: () => this.time };
     const fanOut = new FanOut(() => new Slices({ minimum: 5, clock }));
     const connections = [{}, {}, {}];
@@ -31,6 +31,7 @@ class Fixture {
       const chunks: Uint8Array[] = [];
       const done = fanOut.send(watcher, new EventEncoder(kindNamed("v1/ConfigMap"), form), {
         connection: connections[i % 3],
+        isByteStream,
         signal: new AbortController().signal,
         flush() {},
         onShutdown: () => () => {},
@@ -89,4 +90,16 @@ test("a watch under backpressure waits in the middle of a large event, and then 
   fixture.backpressure = undefined;
   drained.resolve();
   expect(await fixture.finish()).toEqual(["large,small"]);
+});
+
+test("a sink of messages gets large events whole and shared, and a long backlog joined", async () => {
+  const fixture = new Fixture(2, false);
+  fixture.change("large", "x".repeat(300_000));
+  const [first, second] = fixture.watches;
+  while (second!.chunks.length === 0) await nextTurn();
+  expect(second!.chunks[0]).toBe(first!.chunks[0]!);
+  const names = Array.from({ length: 100 }, (_, i) => `small-${i}`);
+  for (const name of names) fixture.change(name);
+  expect(new Set(await fixture.finish())).toEqual(new Set([`large,${names}`]));
+  expect(first!.chunks).toHaveLength(2);
 });

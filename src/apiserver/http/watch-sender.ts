@@ -15,6 +15,9 @@ const FLUSH_BYTES = 48 * 1024;
 /** The milliseconds that sending may take in a turn, even if the thread has no other work. */
 const MIN_SLICE = 5;
 
+/** A sink that sends each chunk as a message gets a longer backlog in joined chunks. */
+const MAX_SINGLE_EVENTS = 16;
+
 /** The watches of one connection that have events. They are sent together, to share a write. */
 type ReadySenders = WatchSender[];
 
@@ -78,7 +81,7 @@ class WatchSender {
   readonly #schedule: () => void;
   #batch: WatchItem[] = [];
   #position = 0;
-  /** The rest of a large event. */
+  /** The rest of a large event, or of a backlog. */
   #pieces: Iterator<Uint8Array> | undefined;
 
   constructor(watcher: Watcher, events: EventEncoder, sink: Sink, schedule: () => void) {
@@ -120,8 +123,14 @@ class WatchSender {
       this.#batch = this.#watcher.swapQueue(this.#batch);
       this.#position = 0;
       if (this.#batch.length === 0) return undefined;
+      if (!this.#sink.isByteStream && this.#batch.length > MAX_SINGLE_EVENTS) {
+        this.#position = this.#batch.length;
+        this.#pieces = this.#events.chunks(this.#batch);
+        return this.#nextChunk();
+      }
     }
     const item = this.#batch[this.#position++]!;
+    if (!this.#sink.isByteStream) return this.#events.frame(item);
     const frame = this.#events.smallFrame(item);
     if (frame) return frame;
     this.#pieces = this.#events.chunks([item], true);
