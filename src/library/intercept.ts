@@ -1,4 +1,6 @@
 // Wraps a transport with hooks that can delay or fail its requests and terminate its watches.
+
+import type { WatchSource } from "../apiserver/faults/delayed-reader.ts";
 import type { RegisteredWatch } from "../apiserver/faults/injector.ts";
 import { logTarget } from "../client/path.ts";
 import type {
@@ -8,6 +10,7 @@ import type {
   WatchEvent,
   WatchOptions,
 } from "../client/transport.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
 
 export type Verb = Exclude<keyof ApiTransport, "raw" | "logs" | "deletesWithStatus">;
 
@@ -27,13 +30,12 @@ export interface Interceptor {
    */
   after?(verb: Verb, target: Target, details?: RequestDetails): Promise<void>;
   /**
-   * Intercepts a watch. `next` reads the watch's next event, and `end` terminates the watch,
-   * optionally with an error.
+   * Intercepts a watch. `end` terminates it, optionally with an error.
    */
   interceptWatch?<T>(
     target: Target,
     options: WatchOptions,
-    next: () => Promise<T | undefined>,
+    source: WatchSource<T>,
     end: (error: Error | undefined) => void,
   ): RegisteredWatch<T>;
 }
@@ -78,7 +80,8 @@ export function intercept(
         .watch<T>(target, options, AbortSignal.any([signal, abortController.signal]))
         [Symbol.asyncIterator]();
       const next = async () => (await events.next()).value as WatchEvent<T> | undefined;
-      const intercepted = interceptWatch(target, options, next, (error) => {
+      const sizeOf = (event: WatchEvent<T>): number => stringifyJson(event).length;
+      const intercepted = interceptWatch(target, options, { next, sizeOf }, (error) => {
         failure = error;
         abortController.abort();
       });

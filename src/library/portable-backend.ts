@@ -126,8 +126,8 @@ export abstract class PortableBackend implements BaseBackend {
     const transport = intercept(direct, {
       before: (...request) => faults.admit(requestOf(...request)),
       after: (...request) => faults.afterWrite(requestOf(...request)),
-      interceptWatch: (target, options, next, end) =>
-        faults.registerWatch(requestOf("watch", target, { options }), next, end),
+      interceptWatch: (target, options, source, end) =>
+        faults.registerWatch(requestOf("watch", target, { options }), source, end),
     });
     return withJsonBodies(transport);
   }

@@ -4,7 +4,7 @@
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
-import { DelayedReader } from "./delayed-reader.ts";
+import { DelayedReader, type WatchSource } from "./delayed-reader.ts";
 import { errorOf, type FaultTarget, matches } from "./rules.ts";
 
 interface ActiveFault {
@@ -172,18 +172,17 @@ export class FaultInjector {
 
   /**
    * Registers an open watch, so that fault rules can terminate it or delay its events.
-   * @param next returns the watch's next events, or undefined once the watch has ended
    * @param end terminates the watch. Called at most once, possibly synchronously. The error is
    *   undefined for a "drop" rule.
    */
   registerWatch<T>(
     request: FaultTarget,
-    next: () => Promise<T | undefined>,
+    source: WatchSource<T>,
     end: OpenWatch["end"],
   ): RegisteredWatch<T> {
     const delayedBy = new Set<ActiveFault>();
     const events = new DelayedReader(
-      next,
+      source,
       () => Math.max(0, ...Array.from(delayedBy, lagOf)),
       this.#clock,
     );

@@ -41,8 +41,7 @@ export const withFaultInjection =
     if (verb === "create" && !request.name && faults.needsName(request))
       request.name = await nameToCreate(c.env, forwarding);
     if (watch)
-      state.registerWatchForFaults = (nextEvent, end) =>
-        faults.registerWatch(request, nextEvent, end);
+      state.registerWatchForFaults = (source, end) => faults.registerWatch(request, source, end);
     await faults.admit(request);
     await next();
     // This rejects if a rule simulates a lost response.

@@ -3,6 +3,7 @@
 import { StatusError } from "../../api/status.ts";
 import type { AuditRecord } from "../audit/mod.ts";
 import type { SubscribeToRevocation } from "../auth/node-revocation.ts";
+import type { WatchSource } from "../faults/delayed-reader.ts";
 import type { RegisteredWatch } from "../faults/injector.ts";
 import type { UserInfo } from "../model/request.ts";
 import { WaitTracker } from "../model/waits.ts";
@@ -68,7 +69,7 @@ export class RequestState {
   /** On a test cluster, lets injected faults end and delay this watch. */
   registerWatchForFaults:
     | (<T>(
-        next: () => Promise<T | undefined>,
+        source: WatchSource<T>,
         end: (error: StatusError | undefined) => void,
       ) => RegisteredWatch<T>)
     | undefined;

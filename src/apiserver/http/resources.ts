@@ -364,7 +364,10 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
   try {
     const opened = await api.watch(context, target, options);
     const abort = (error: StatusError | undefined) => opened.abort(error?.status);
-    const faultWatch = request.incoming.state.registerWatchForFaults?.(() => opened.next(), abort);
+    const faultWatch = request.incoming.state.registerWatchForFaults?.(
+      { next: () => opened.next(), sizeOf: () => opened.lastBatchBytes },
+      abort,
+    );
     for (const undo of [
       faultWatch?.unregister,
       request.incoming.state.subscribeToRevocation?.(abort),

@@ -71,6 +71,7 @@ export class Watcher {
   readonly #resource: Resource;
   #queue: WatchItem[] = [];
   #queuedBytes = 0;
+  #lastBatchBytes = 0;
   #wake: (() => void) | undefined;
   #ended = false;
   /** Changes that wait for their conversion. */
@@ -105,8 +106,14 @@ export class Watcher {
     this.#queue = used.length > MAX_REUSED ? [] : used;
     // Unlike setting the length, this keeps the array's capacity.
     while (this.#queue.length > 0) this.#queue.pop();
+    this.#lastBatchBytes = this.#queuedBytes;
     this.#queuedBytes = 0;
     return batch;
+  }
+
+  /** What the events that were taken last had counted against the queue's limit. */
+  get lastBatchBytes(): number {
+    return this.#lastBatchBytes;
   }
 
   /** Calls `wake` at the next event, or when the watch ends. */
