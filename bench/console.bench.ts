@@ -1,9 +1,9 @@
 // The frame rate of scrolling a table of pods, and each frame's cost on the browser's main thread.
 // `--only applications` measures the diagram of applications and the first load.
 
-import { startApiServer } from "../src/testing/api-server.ts";
 import { openPage } from "../src/testing/browser.ts";
 import { unmet } from "../src/testing/needs.ts";
+import { Server } from "./api/servers.ts";
 import { applications } from "./console/applications.ts";
 import { type Benchmark, NO_PEER, type Row, runGroups, spread } from "./report.ts";
 
@@ -16,21 +16,18 @@ const speeds: readonly [pixels: number, name: string][] = [
 
 const scrolling: Benchmark = async ({ quick }) => {
   const count = quick ? 2000 : 10_000;
-  await using server = await startApiServer({
-    tokens: [{ token: "bench", user: "bench", groups: ["system:masters"] }],
-    disabledAdmission: ["ServiceAccount"],
-  });
-  const api = server.api.transport({ name: "bench", groups: ["system:masters"] });
+  await using server = await Server.startOurs(["--disable-admission-plugins=ServiceAccount"]);
+  const api = await server.transport();
   const pods = { group: "", version: "v1", resource: "pods", namespace: "default" };
   for (let i = 0; i < count; i++)
     await api.create(pods, {
       metadata: { name: `web-${i}` },
       spec: { containers: [{ name: "web", image: "web" }] },
     });
-  await using page = await openPage(`${server.server}/console/`);
+  await using page = await openPage(`https://${server.host}/console/`);
   await page.until("document.querySelector('#token')");
   await page.evaluate(
-    "sessionStorage.setItem('kubun-token', 'bench'); location.hash = '#/pods'; location.reload()",
+    `sessionStorage.setItem('kubun-token', '${server.token}'); location.hash = '#/pods'; location.reload()`,
   );
   await page.until(`document.querySelector("[role=status]")?.textContent.trim() === "${count}"`);
   // Measure thread CPU time, which other load does not affect.

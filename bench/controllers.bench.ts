@@ -8,10 +8,7 @@ import type { BenchOptions, Row } from "./report.ts";
 
 const ours = [executable, "controller-manager"];
 
-/**
- * Rounds of the rolling update. The API server runs in this process, so the first side of the first
- * round finds its JIT cold.
- */
+/** Rounds of the rolling update. */
 const ROUNDS = 7;
 
 export default async function controllers({ quick, only }: BenchOptions): Promise<Row[]> {

@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
+import { HttpTransport } from "../../src/client/http.ts";
+import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
 import { Pki } from "../../src/cluster/credentials/pki.ts";
 import { readText } from "../../src/platform/files.ts";
 import { mustRun } from "../../src/platform/process.ts";
@@ -43,12 +45,13 @@ export class Server implements AsyncDisposable {
   readonly store: string;
   readonly name: string;
   readonly #programs: Programs;
-  readonly #cpus: string;
+  readonly #cpus: string | undefined;
   readonly #dir: string;
   readonly #peerPort: number;
+  readonly #transports: HttpTransport[] = [];
   readonly #running: Subprocess[] = [];
 
-  private constructor(programs: Programs, cpus: string, dir: string) {
+  private constructor(programs: Programs, cpus: string | undefined, dir: string) {
     const [client, peer, port] = freePorts(3) as [number, number, number];
     this.name = programs.name;
     this.store = `127.0.0.1:${client}`;
@@ -59,7 +62,20 @@ export class Server implements AsyncDisposable {
     this.#dir = dir;
   }
 
-  static async make(programs: Programs, cpus: string): Promise<Server> {
+  /** Starts kubun's executable as the peer of a program that is measured. */
+  static async startOurs(apiServerFlags: readonly string[]): Promise<Server> {
+    const server = await Server.make(ours);
+    try {
+      await server.up(apiServerFlags, ["--unsafe-no-fsync=true"]);
+      return server;
+    } catch (error) {
+      await server[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** @param cpus as for taskset. The default is all. */
+  static async make(programs: Programs, cpus?: string): Promise<Server> {
     const dir = mkdtempSync(join(tmpdir(), "kubun-bench-api-"));
     const server = new Server(programs, cpus, dir);
     const pki = Pki.open(join(dir, "pki"));
@@ -74,13 +90,17 @@ export class Server implements AsyncDisposable {
   }
 
   /** Starts etcd and the API server. Resolves with the milliseconds until it is ready. */
-  async up(apiServerFlags: readonly string[] = []): Promise<number> {
+  async up(
+    apiServerFlags: readonly string[] = [],
+    storeFlags: readonly string[] = [],
+  ): Promise<number> {
     const startedAt = performance.now();
     const peer = `http://127.0.0.1:${this.#peerPort}`;
     this.#spawnStore([
       "--name=m0",
       `--initial-advertise-peer-urls=${peer}`,
       `--initial-cluster=m0=${peer}`,
+      ...storeFlags,
     ]);
     this.#spawnApiServer(["--authorization-mode=Node,RBAC", ...apiServerFlags]);
     // Poll slowly, because each request costs the server a TLS handshake.
@@ -129,6 +149,13 @@ export class Server implements AsyncDisposable {
     return path;
   }
 
+  /** An administrator's client, which is closed with the server. */
+  async transport(): Promise<HttpTransport> {
+    const transport = new HttpTransport(await loadKubeconfig(this.writeKubeconfig()));
+    this.#transports.push(transport);
+    return transport;
+  }
+
   get pids(): number[] {
     return this.#running.map((p) => p.pid);
   }
@@ -152,6 +179,7 @@ export class Server implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    for (const transport of this.#transports) transport.close();
     for (const process of this.#running.splice(0)) {
       process.kill("SIGKILL");
       await process.exited;
@@ -202,9 +230,8 @@ export class Server implements AsyncDisposable {
 
   #spawn(name: string, program: string[], flags: string[]): void {
     const log = Bun.file(join(this.#dir, `${name}.log`));
-    this.#running.push(
-      Bun.spawn(["taskset", "-c", this.#cpus, ...program, ...flags], { stdout: log, stderr: log }),
-    );
+    const pinned = this.#cpus === undefined ? [] : ["taskset", "-c", this.#cpus];
+    this.#running.push(Bun.spawn([...pinned, ...program, ...flags], { stdout: log, stderr: log }));
   }
 
   #log(name: string): string {

@@ -1,35 +1,36 @@
 // The time from opening the applications to their first picture, and the size of the first load.
-import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
+
+import type { ApiTransport, Target } from "../../src/client/transport.ts";
 import { type BrowserPage, openPage } from "../../src/testing/browser.ts";
+import { Server } from "../api/servers.ts";
 import { type Benchmark, NO_PEER, type Row, spread } from "../report.ts";
 
 const WORKLOADS = 100;
 const REPLICAS = 10;
 const names = Array.from({ length: WORKLOADS }, (_, index) => `app-${index}`);
 
-async function create(
-  server: TestApiServer,
-  api: string,
-  plural: string,
-  object: object,
-): Promise<void> {
-  const { code, body } = await server.call("POST", `${api}/namespaces/default/${plural}`, object);
-  if (code !== 201) throw new Error(body.message);
-}
+const inDefault = (group: string, resource: string): Target => ({
+  group,
+  version: "v1",
+  resource,
+  namespace: "default",
+});
+const deployments = inDefault("apps", "deployments");
+const pods = inDefault("", "pods");
 
-async function createWorkload(server: TestApiServer, name: string): Promise<void> {
+async function createWorkload(api: ApiTransport, name: string): Promise<void> {
   const metadata = { name };
   const labels = { app: name, "pod-template-hash": "1" };
   const env = [{ name: "KEY", valueFrom: { secretKeyRef: { name, key: "key" } } }];
   const spec = { containers: [{ name: "app", image: "app", env }] };
-  const setStatus = (path: string, status: object) =>
-    server.call("PATCH", `${path}/status`, { status }, "application/merge-patch+json");
-  await create(server, "/api/v1", "secrets", { metadata, stringData: { key: "value" } });
-  await create(server, "/api/v1", "services", {
+  const setStatus = (target: Target & { name: string }, status: object) =>
+    api.patch({ ...target, subresource: "status" }, "merge", { status });
+  await api.create(inDefault("", "secrets"), { metadata, stringData: { key: "value" } });
+  await api.create(inDefault("", "services"), {
     metadata,
     spec: { selector: labels, ports: [{ port: 80 }] },
   });
-  await create(server, "/apis/apps/v1", "deployments", {
+  await api.create(deployments, {
     metadata,
     spec: {
       replicas: REPLICAS,
@@ -37,24 +38,30 @@ async function createWorkload(server: TestApiServer, name: string): Promise<void
       template: { metadata: { labels }, spec },
     },
   });
-  await setStatus(`/apis/apps/v1/namespaces/default/deployments/${name}`, {
-    replicas: REPLICAS,
-    updatedReplicas: REPLICAS,
-    readyReplicas: REPLICAS,
-  });
+  await setStatus(
+    { ...deployments, name },
+    {
+      replicas: REPLICAS,
+      updatedReplicas: REPLICAS,
+      readyReplicas: REPLICAS,
+    },
+  );
   const ownerReferences = [
     { apiVersion: "apps/v1", kind: "ReplicaSet", name: `${name}-1`, uid: name, controller: true },
   ];
   for (let replica = 0; replica < REPLICAS; replica++) {
     const pod = `${name}-1-${replica}`;
-    await create(server, "/api/v1", "pods", {
+    await api.create(pods, {
       metadata: { name: pod, labels, ownerReferences },
       spec,
     });
-    await setStatus(`/api/v1/namespaces/default/pods/${pod}`, {
-      phase: "Running",
-      conditions: [{ type: "Ready", status: "True" }],
-    });
+    await setStatus(
+      { ...pods, name: pod },
+      {
+        phase: "Running",
+        conditions: [{ type: "Ready", status: "True" }],
+      },
+    );
   }
 }
 
@@ -92,13 +99,10 @@ async function firstLoad(page: BrowserPage): Promise<number> {
 }
 
 export const applications: Benchmark = async ({ quick }) => {
-  await using server = await startApiServer({
-    tokens: [{ token: "bench", user: "bench", groups: ["system:masters"] }],
-    disabledAdmission: ["ServiceAccount"],
-  });
-  await using page = await openPage(`${server.server}/console/`);
+  await using server = await Server.startOurs(["--disable-admission-plugins=ServiceAccount"]);
+  await using page = await openPage(`https://${server.host}/console/`);
   await page.until("document.querySelector('#token')");
-  await page.evaluate("sessionStorage.setItem('kubun-token', 'bench')");
+  await page.evaluate(`sessionStorage.setItem('kubun-token', '${server.token}')`);
   const common = { name: "console", ...NO_PEER };
   const rows: Row[] = [
     {
@@ -115,14 +119,15 @@ export const applications: Benchmark = async ({ quick }) => {
     const metric = `drawing ${WORKLOADS} workloads with ${WORKLOADS * REPLICAS} pods, ${arrangement}`;
     rows.push({ ...common, metric, unit: "ms", ours: spread(times), aim: "below 1000 ms" });
   };
-  await Promise.all(names.map((name) => createWorkload(server, name)));
+  const api = await server.transport();
+  await Promise.all(names.map((name) => createWorkload(api, name)));
   await measure("each on its own");
   const paths = names.map((name) => ({
     path: `/${name}`,
     pathType: "Prefix",
     backend: { service: { name, port: { number: 80 } } },
   }));
-  await create(server, "/apis/networking.k8s.io/v1", "ingresses", {
+  await api.create(inDefault("networking.k8s.io", "ingresses"), {
     metadata: { name: "all" },
     spec: { rules: [{ http: { paths } }] },
   });

@@ -15,9 +15,8 @@ import {
   services,
 } from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
-import { MemoryStore } from "../../src/store/memory.ts";
-import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
 import { freePorts } from "../../src/testing/ports.ts";
+import { Server } from "../api/servers.ts";
 import { cpuSecondsOf, settledMemory, until } from "../processes.ts";
 import { SimulatedNodes } from "./nodes.ts";
 
@@ -27,14 +26,15 @@ const TIMEOUT = 600;
 const CONTROLLERS = "--controllers=*,-node-lifecycle-controller,-node-ipam-controller";
 
 export class Manager implements AsyncDisposable {
-  readonly #server: TestApiServer;
+  readonly #server: Server;
   readonly #nodes: SimulatedNodes;
   readonly #process: Bun.Subprocess;
   readonly #dir: string;
   readonly #api: ApiTransport;
 
   private constructor(
-    server: TestApiServer,
+    server: Server,
+    api: ApiTransport,
     nodes: SimulatedNodes,
     process: Bun.Subprocess,
     dir: string,
@@ -43,16 +43,17 @@ export class Manager implements AsyncDisposable {
     this.#nodes = nodes;
     this.#process = process;
     this.#dir = dir;
-    this.#api = server.api.transport({ name: "admin", groups: ["system:masters"] });
+    this.#api = api;
   }
 
   /** @param podCount the number of unowned pods to create before it starts */
   static async start(command: readonly string[], podCount = 0): Promise<Manager> {
-    const server = await startApiServer({
-      store: new MemoryStore().client(),
-      disabledAdmission: ["ServiceAccount", "TaintNodesByCondition"],
-    });
-    const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
+    // The servers are processes, which would outlive a start that fails.
+    await using onFailure = new AsyncDisposableStack();
+    const server = onFailure.use(
+      await Server.startOurs(["--disable-admission-plugins=ServiceAccount,TaintNodesByCondition"]),
+    );
+    const api = await server.transport();
     await api.create(namespaces, { metadata: { name: NAMESPACE }, spec: {} });
     const nodes = await SimulatedNodes.start(api, 100);
     const spec = { nodeName: "node-0", containers: [{ name: "c", image: "pause" }] };
@@ -61,7 +62,7 @@ export class Manager implements AsyncDisposable {
     const dir = mkdtempSync(join(tmpdir(), "kubun-bench-controllers-"));
     const [port] = freePorts(1);
     const flags = [
-      `--kubeconfig=${server.kubeconfig}`,
+      `--kubeconfig=${server.writeKubeconfig()}`,
       `--secure-port=${port}`,
       "--bind-address=127.0.0.1",
       `--cert-dir=${dir}`,
@@ -70,7 +71,7 @@ export class Manager implements AsyncDisposable {
       CONTROLLERS,
     ];
     const process = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
-    const manager = new Manager(server, nodes, process, dir);
+    const manager = new Manager(server, api, nodes, process, dir);
     await manager.#until("it makes no service account", async () => {
       const { items } = await api.list({
         group: "",
@@ -80,6 +81,7 @@ export class Manager implements AsyncDisposable {
       });
       return items.length > 0 || undefined;
     });
+    onFailure.move();
     return manager;
   }
 
@@ -183,10 +185,7 @@ export class Manager implements AsyncDisposable {
   }
 
   async metricsText(): Promise<string> {
-    const { ca, admin, server } = this.#server;
-    return (
-      await fetch(`${server}/metrics`, { tls: { ca, cert: admin.cert, key: admin.key } })
-    ).text();
+    return (await this.#server.request("/metrics")).text();
   }
 
   async #requests(): Promise<number> {
