@@ -8,7 +8,7 @@ import type { Version } from "./types.ts";
 export interface Disk {
   /**
    * Once true, it stays so, and the file is written on the thread pool. A store that is loading
-   * never returns to the event loop, and so writes it directly.
+   * writes it directly, because the pool would not keep up.
    */
   readonly isServing: boolean;
   openScratch(): ScratchSpace;
