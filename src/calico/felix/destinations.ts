@@ -3,6 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { familyOf } from "../../api/rules/ip.ts";
+import { explainMissingPorts } from "../../api/rules/missing-ports.ts";
 import { keyOf } from "../../client/resources.ts";
 import { podAddresses } from "./convert/kubernetes.ts";
 import type { ReachQuery } from "./reach.ts";
@@ -42,11 +43,12 @@ const addressesOf = ({ spec, status }: coreV1.Service): (string | undefined)[] =
     .map(({ ip }) => ip),
 ];
 
-/**
- * The ready endpoints behind an address of a Service, or behind a node port.
- * @param node the node that has the dialed address
- */
-function endpointsOf(dialed: Dialed, node: string | undefined, objects: Objects): Endpoint[] {
+/** @param node the node that has the dialed address */
+function dialedServiceOf(
+  dialed: Dialed,
+  node: string | undefined,
+  objects: Objects,
+): { service: coreV1.Service; servicePort: coreV1.ServicePort } | undefined {
   const dialedPortOf = (service: coreV1.Service) =>
     service.spec.ports?.find(({ port, nodePort, protocol = "TCP" }) => {
       if (protocol !== dialed.protocol) return false;
@@ -55,6 +57,12 @@ function endpointsOf(dialed: Dialed, node: string | undefined, objects: Objects)
     });
   const service = objects.services.find(dialedPortOf);
   const servicePort = service && dialedPortOf(service);
+  return service && servicePort && { service, servicePort };
+}
+
+/** The ready endpoints behind an address of a Service, or behind a node port. */
+function endpointsOf(dialed: Dialed, node: string | undefined, objects: Objects): Endpoint[] {
+  const { service, servicePort } = dialedServiceOf(dialed, node, objects) ?? {};
   if (!service || !servicePort) return [];
   const isClusterIp = service.spec.clusterIPs?.includes(dialed.address);
   const isMasqueraded = !isClusterIp && service.spec.externalTrafficPolicy !== "Local";
@@ -89,6 +97,26 @@ function hostPortOf(dialed: Dialed, node: string | undefined, { pods }: Objects)
       const address = podAddresses(pod).find((ip) => familyOf(ip) === familyOf(dialed.address));
       return port && address ? [{ address, port: port.containerPort, entry: node }] : [];
     });
+}
+
+/** Says why an address of a Service leads nowhere, if it does. */
+export function findDeadEnd(dialed: Dialed, objects: Objects): string | undefined {
+  const node = nodeAt(objects.nodes, dialed.address);
+  if (endpointsOf(dialed, node, objects).length + hostPortOf(dialed, node, objects).length > 0)
+    return undefined;
+  const { service, servicePort } = dialedServiceOf(dialed, node, objects) ?? {};
+  if (!service || !servicePort) {
+    const owner = objects.services.find(({ spec }) => spec.clusterIPs?.includes(dialed.address));
+    return owner && `Service ${keyOf(owner)} has no ${dialed.protocol} port ${dialed.port}`;
+  }
+  const slices = objects.endpointSlices.filter((slice) => serviceKeyOf(slice) === keyOf(service));
+  const { clusterIPs, internalTrafficPolicy, externalTrafficPolicy } = service.spec;
+  const policy = clusterIPs?.includes(dialed.address)
+    ? internalTrafficPolicy
+    : externalTrafficPolicy;
+  const where = policy === "Local" ? " that its traffic policy Local allows" : "";
+  const reason = explainMissingPorts([servicePort], slices);
+  return `Service ${keyOf(service)} has no ready endpoints${where}${reason ? `; ${reason}` : ""}`;
 }
 
 /** Returns at least one destination: a pod, or an address that is no pod's. */

@@ -189,3 +189,25 @@ test("there is no verdict if policies of another kind may apply", async () => {
   await api.create(cilium, { metadata: { name: "c" } });
   expect(await ask("10.0.0.2", "80")).toMatch(/cilium.io/);
 });
+
+test.each([
+  ["80", [], "Service kube-system/typo has no ready endpoints"],
+  ["81", [], "Service kube-system/typo has no TCP port 81"],
+  [
+    "80",
+    [{ addresses: ["10.0.0.2"] }],
+    `Service kube-system/typo has no ready endpoints; no ready pod has a port named "htp": check the Service's targetPort`,
+  ],
+])("a cluster IP that leads nowhere is not reached (%#)", async (port, endpoints, ingress) => {
+  const { api } = await clusterWith([]);
+  const spec = { clusterIPs: ["10.96.0.9"], ports: [{ port: 80, targetPort: "htp" }] };
+  await api.create({ ...services, namespace }, { metadata: { name: "typo" }, spec });
+  const metadata = { name: "typo", labels: { "kubernetes.io/service-name": "typo" } };
+  await api.create({ ...endpointSlices, namespace }, { metadata, addressType: "IPv4", endpoints });
+  const from = { namespace, name: "client" };
+  expect(await reachability(api, { from, to: "10.96.0.9", protocol: "TCP", port })).toEqual({
+    allowed: false,
+    egress: "no policy selects it",
+    ingress,
+  });
+});

@@ -31,7 +31,7 @@ import { findBlindSpot, findUnenforcedDenial } from "./blind-spots.ts";
 import { findBlockedPorts } from "./blocked-ports.ts";
 import { clusterDnsBackends } from "./cluster-dns.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
-import { destinationsOf, nodeAt } from "./destinations.ts";
+import { destinationsOf, findDeadEnd, nodeAt } from "./destinations.ts";
 import { evaluateReachability, type PolicyObjects, type ReachQuery } from "./reach.ts";
 
 function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): number {
@@ -119,20 +119,22 @@ async function evaluateAddress(
   protocol: string,
   objects: PolicyObjects & { nodes: readonly coreV1.Node[] | undefined },
   isOwnAddress: boolean,
-): Promise<Reachability> {
+): Promise<Reachability & { isDeadEnd?: true }> {
   const [podList, serviceList] = await Promise.all([
     api.list<coreV1.Pod>(pods),
     api.list<coreV1.Service>(services),
   ]);
   const known = { ...objects, pods: podList.items, services: serviceList.items };
-  const destinations = destinationsOf(
-    { address: query.to, protocol, port: query.port, node: query.from.spec.nodeName },
-    { ...known, nodes: objects.nodes ?? [] },
-  );
+  const dialed = { address: query.to, protocol, port: query.port, node: query.from.spec.nodeName };
+  const cluster = { ...known, nodes: objects.nodes ?? [] };
+  const destinations = destinationsOf(dialed, cluster);
   const hostBackends = clusterDnsBackends(known);
   const results = destinations.map((destination) =>
     evaluateReachability({ ...query, ...destination }, { ...objects, hostBackends }),
   );
+  const deadEnd = findDeadEnd(dialed, cluster);
+  if (deadEnd)
+    return { allowed: false, egress: results[0]!.egress, ingress: deadEnd, isDeadEnd: true };
   // Any of a Service's endpoints may get the connection.
   const refusals = results.filter(({ allowed }) => !allowed);
   const result = refusals.find(({ unknown }) => !unknown) ?? refusals[0] ?? results[0]!;
@@ -177,7 +179,7 @@ export async function reachability(
   const port = portOf(connection, typeof target === "string" ? undefined : target);
   const query = { from: source, to: target, protocol: protocols[protocol.toLowerCase()]!, port };
   const [objects, nodeList] = await Promise.all([policiesOf(api), nodesOf(api)]);
-  const result =
+  const { isDeadEnd, ...result }: Reachability & { isDeadEnd?: true } =
     typeof target === "string"
       ? await evaluateAddress(
           api,
@@ -190,6 +192,8 @@ export async function reachability(
           isOwnAddress,
         )
       : evaluateReachability(query, objects);
+  // No policy that is hidden or not enforced can change that.
+  if (isDeadEnd) return result;
   const isToHost =
     typeof target === "string" ? nodeAt(nodeList ?? [], target) : target.spec.hostNetwork;
   const policesForwarding = objects.policies?.some(({ spec }) => spec?.applyOnForward);

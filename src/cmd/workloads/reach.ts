@@ -20,12 +20,27 @@ import { findPods } from "../model/find-pod.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
 import { clusterKubeconfigFlag } from "../model/shared-flags.ts";
 
-/** Resolves "[NAMESPACE/]POD" or "KIND/NAME". */
-async function podNamed(api: ApiTransport, word: string, namespace: string): Promise<PodName> {
+/** One end of a connection, and its name in the output. */
+interface End<T> {
+  value: T;
+  label: string;
+}
+
+interface CheckedPair extends Reachability {
+  from: string;
+  to: string;
+}
+
+/** Resolves "[NAMESPACE/]POD" or "KIND/NAME" to at least one pod. */
+async function podsNamed(
+  api: ApiTransport,
+  word: string,
+  namespace: string,
+): Promise<End<PodName>[]> {
   const [first = "", second, more] = word.split("/");
   if (first === "" || second === "" || more !== undefined)
     throw new UsageError(`${JSON.stringify(word)} is not a pod: use NAME or NAMESPACE/NAME`);
-  const { pods } = await findPods(api, word, namespace).catch((error: unknown) => {
+  const { pods, template } = await findPods(api, word, namespace).catch((error: unknown) => {
     const isService = second !== undefined && ["svc", "service", "services"].includes(first);
     if (!(error instanceof UsageError) || !(isService || parseAddress(word))) throw error;
     throw new UsageError(
@@ -34,9 +49,26 @@ async function podNamed(api: ApiTransport, word: string, namespace: string): Pro
         : `${word} is an address, and the source must be a pod`,
     );
   });
-  const pod = pods.find(({ status }) => status?.podIP) ?? pods[0];
-  if (!pod) throw new UsageError(`found no pod of ${word}`);
-  return { namespace: pod.metadata.namespace!, name: pod.metadata.name! };
+  if (pods.length === 0) throw new UsageError(`found no pod of ${word}`);
+  const started = pods.filter(({ status }) => status?.podIP);
+  return (started.length > 0 ? started : pods.slice(0, 1)).map(({ metadata }) => ({
+    value: { namespace: metadata.namespace!, name: metadata.name! },
+    label: template ? metadata.name! : word,
+  }));
+}
+
+/** Each pair costs a read of all policies. */
+const MAX_PAIRS = 64;
+
+/** All pairs, or if there are too many, enough for every item to be in one. */
+function pairsOf<A, B>(left: readonly A[], right: readonly B[]): [A, B][] {
+  if (left.length * right.length <= MAX_PAIRS)
+    return left.flatMap((a) => right.map((b): [A, B] => [a, b]));
+  // The offset keeps the pods of one workload from being paired with themselves.
+  return Array.from({ length: Math.max(left.length, right.length) }, (_, i) => [
+    left[i % left.length]!,
+    right[(i + 1) % right.length]!,
+  ]);
 }
 
 /** 1 is a denial, and 2 a usage error. */
@@ -80,7 +112,7 @@ export default command({
       "Check whether the pod client can connect to port 80 of the pod web",
     ],
     ["kubun reach shop/client db/postgres-0:5432", "Check across namespaces"],
-    ["kubun reach deployment/web statefulset/db:5432", "Check a pod of each workload"],
+    ["kubun reach deployment/web statefulset/db:5432", "Check the pods of two workloads"],
   ],
   usage: "[NAMESPACE/]POD [NAMESPACE/]POD:PORT",
   maxArguments: 2,
@@ -107,23 +139,38 @@ export default command({
     const config = await anyClusterConfig(o.kubeconfig, o);
     const namespace = o.namespace ?? (config.namespace || "default");
     const api = new HttpTransport(config);
-    const ask = async (): Promise<Reachability> =>
-      verdictOf(api, {
-        from: await podNamed(api, source!, namespace),
-        to: parseAddress(address) ? address : await podNamed(api, destination, namespace),
-        protocol: o.protocol as Connection["protocol"],
-        port,
-      });
-    const verdict = await ask().catch(reportFailure);
-    if (!verdict) return CANNOT_TELL;
+    const protocol = o.protocol as Connection["protocol"];
+    const ask = async (): Promise<CheckedPair[]> => {
+      const sources = await podsNamed(api, source!, namespace);
+      const destinations: End<Connection["to"]>[] = parseAddress(address)
+        ? [{ value: address, label: destination }]
+        : await podsNamed(api, destination, namespace);
+      const checked: CheckedPair[] = [];
+      for (const [from, to] of pairsOf(sources, destinations)) {
+        const result = await verdictOf(api, { from: from.value, to: to.value, protocol, port });
+        checked.push({ ...result, from: from.label, to: to.label });
+      }
+      return checked;
+    };
+    const pairs = await ask().catch(reportFailure);
+    if (!pairs) return CANNOT_TELL;
+    const verdict =
+      pairs.find(({ allowed, unknown }) => !allowed && !unknown) ??
+      pairs.find(({ unknown }) => unknown) ??
+      pairs.find(({ from, to }) => from !== to) ??
+      pairs[0]!;
     const attempt = `reach ${target} over ${o.protocol}`;
     if (verdict.unknown) {
       process.stdout.write(`cannot tell whether ${source} may ${attempt}: ${verdict.unknown}\n`);
       return CANNOT_TELL;
     }
     process.stdout.write(
-      `${source} ${verdict.allowed ? "may" : "may not"} ${attempt}\negress of ${source}: ${verdict.egress}\ningress of ${destination}: ${verdict.ingress}\n`,
+      `${source} ${verdict.allowed ? "may" : "may not"} ${attempt}\negress of ${verdict.from}: ${verdict.egress}\ningress of ${verdict.to}: ${verdict.ingress}\n`,
     );
+    if (pairs.length > 1)
+      process.stdout.write(
+        `${pairs.filter(({ allowed }) => allowed).length} of ${pairs.length} checked pairs of pods are allowed\n`,
+      );
     return verdict.allowed ? 0 : 1;
   },
 });
