@@ -2,8 +2,9 @@
 // and publishes statuses.
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
-import { type BackendReport, isConnectTimeout } from "../api/rules/backend-events.ts";
+import type { BackendReport } from "../api/rules/backend-events.ts";
 import { familyOf, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+import { explainMissingPorts } from "../api/rules/missing-ports.ts";
 import { isInUserspaceMode } from "../api/rules/proxy-mode.ts";
 import { unknownClient } from "../api/rules/unknown-client.ts";
 import { endpointSlices, keyOf, services } from "../client/resources.ts";
@@ -181,6 +182,8 @@ export class Gateway implements Component {
     this.#settings = { ...this.#settings, ...settings };
     this.#dataPath.telemetry.accessLog = settings.ingressAccessLog;
     this.#dataPath.trustedProxies = settings.ingressTrustedProxies.map(parseNetwork);
+    this.#dataPath.maxHeaderBytes = settings.ingressMaxHeaderBytes;
+    this.#dataPath.clientTimeout = settings.ingressClientTimeout * 1000;
     this.#queue.add("serve");
   }
 
@@ -208,12 +211,23 @@ export class Gateway implements Component {
     this.#dataPath.balancer.close();
   }
 
-  /** Adds the network policy that a timeout is due to. */
+  /** Adds the network policy or the wrong targetPort that a failure is due to. */
   async #explain(report: BackendReport): Promise<BackendReport> {
-    const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(report.address ?? "") ?? [];
-    if (!isConnectTimeout(report.cause ?? "") || !parseAddress(host)) return report;
-    const policy = await this.#backendNetwork?.explainTimeout(host, Number(port));
-    return policy ? { ...report, cause: `${report.cause}; ${policy}` } : report;
+    if (report.cause === undefined) return report;
+    const reason = report.address
+      ? await this.#findDenial(report.address)
+      : this.#findMissingPorts(report.service);
+    return reason ? { ...report, cause: `${report.cause}; ${reason}` } : report;
+  }
+
+  #findMissingPorts(service: string): string | undefined {
+    const ports = this.#caches.services.lister.get(service)?.spec.ports ?? [];
+    return explainMissingPorts(ports, this.#caches.slicesOf(service));
+  }
+
+  async #findDenial(address: string): Promise<string | undefined> {
+    const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+    return parseAddress(host) ? this.#backendNetwork?.findDenial(host, Number(port)) : undefined;
   }
 
   async #reportBackend(source: RuleSource, observed: BackendReport): Promise<void> {

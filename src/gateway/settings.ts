@@ -88,5 +88,10 @@ export type GatewaySettings = Settings<typeof gatewayOptions>;
 /** The settings that a gateway can change while it serves. The others belong to its listeners. */
 export type LiveSettings = Pick<
   GatewaySettings,
-  "ingressClass" | "ingressAccessLog" | "ingressIgnoreRestrictions" | "ingressTrustedProxies"
+  | "ingressClass"
+  | "ingressAccessLog"
+  | "ingressIgnoreRestrictions"
+  | "ingressTrustedProxies"
+  | "ingressMaxHeaderBytes"
+  | "ingressClientTimeout"
 >;

@@ -7,6 +7,7 @@ import { remedy } from "../model/remedy.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { clusterTitle } from "../model/title.ts";
 import { isRoot } from "../model/user.ts";
+import { processesOf } from "../processes/process-group.ts";
 import { changedKeys, nameOfSetting, RefusedChange } from "../spec/changes.ts";
 import { inputsToReread } from "../spec/copies.ts";
 import type { LaunchOptions } from "./launch-options.ts";
@@ -52,6 +53,22 @@ export async function pendingChanges(
     ...(await inputsToReread(request, dir, stored.ignoredEdits)),
     ...(verbosity !== undefined && verbosity !== (runningVerbosity(stored) ?? 0) ? ["-v"] : []),
   ];
+}
+
+/** Warns if a running gateway must listen elsewhere. */
+export function gatewayRestartWarnings(
+  dir: DataDir,
+  stored: ClusterFile,
+  desired: ResolvedSpec,
+): string[] {
+  const flags = changedKeys(stored, desired)
+    .filter((key) => ["ingressAddress", "ingressHttpPort", "ingressHttpsPort"].includes(key))
+    .map(nameOfSetting);
+  return flags.length > 0 && processesOf(dir, "addon gateway").length > 0
+    ? [
+        `a change of ${flags.join(", ")} restarts the gateway, which closes the open connections of Ingresses and Gateways`,
+      ]
+    : [];
 }
 
 export function describeRestart(stored: ClusterFile, changes: readonly string[]): string {

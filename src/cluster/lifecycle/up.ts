@@ -49,7 +49,12 @@ import { changesKubelet } from "./kubelet-settings.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import { type LaunchOptions, upCommand } from "./launch-options.ts";
 import { recordProxyMode } from "./proxy-mode.ts";
-import { describeRestart, pendingChanges, runningVerbosity } from "./reconfigure.ts";
+import {
+  describeRestart,
+  gatewayRestartWarnings,
+  pendingChanges,
+  runningVerbosity,
+} from "./reconfigure.ts";
 import { finishDespiteInterrupt, restartWithChange } from "./restart.ts";
 import { editSavedLists } from "./saved-lists.ts";
 import { settle } from "./settle.ts";
@@ -347,6 +352,7 @@ async function replaceMainProcess(
   const edited = await editedInputs(main.plan.spec, dir);
   const change = { earlier, earlierVerbosity: runningVerbosity(earlier) ?? 0, edited, wasWorking };
   using _ = finishDespiteInterrupt();
+  gatewayRestartWarnings(dir, earlier, desired).forEach(report.warn);
   if (up.running) process.stdout.write(`${describeRestart(earlier, pending)}\n`);
   const onUnhealthy = (errors: readonly Problem[]): void => report.notReady(dir, errors);
   const code = await restartWithChange(main, change, onUnhealthy, preloaded);

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import type net from "node:net";
 import {
   type BackendReport,
   formatBackendReport,
@@ -18,7 +19,7 @@ async function monitored(endpoints: number[]) {
     () => clock.now,
   );
   const { get } = await open(endpoints, catchAllIngress, { path: { monitor } });
-  return { reports, clock, visit: async () => (await get()).text() };
+  return { reports, clock, get, visit: async () => (await get()).text() };
 }
 
 test("a refused address is reported once a minute, and never to the client", async () => {
@@ -64,4 +65,18 @@ test.each<BackendReport>([
   expect(
     parseBackendReport(`(combined from similar events): ${formatBackendReport(report)}`),
   ).toEqual(report);
+});
+
+test("a reset in the middle of a response is reported, in plain words", async () => {
+  let backend: net.Socket | undefined;
+  const { reports, get } = await monitored([
+    await rawServer((_, socket) => {
+      backend = socket;
+      socket.write("HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nok");
+    }),
+  ]);
+  const response = await get();
+  backend!.resetAndDestroy();
+  await expect(response.text()).rejects.toThrow();
+  expect(reports).toEqual([expect.stringMatching(/^Failed to reach [^(]*ECONNRESET[^(]*$/)]);
 });

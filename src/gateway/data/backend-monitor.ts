@@ -43,7 +43,10 @@ export class BackendMonitor {
     else if (last.hasRecovered) last.hasRecovered = false;
     else return;
     const address = origin?.address;
-    const cause = error.message.replace(`dial tcp ${address}: `, "").slice(0, MAX_CAUSE_LENGTH);
+    const cause = error.message
+      .replace(`dial tcp ${address}: `, "")
+      .replace(" (CONNECT_ERROR)", "")
+      .slice(0, MAX_CAUSE_LENGTH);
     const overTls = origin?.scheme === "https" ? " (with TLS)" : "";
     this.#report(source, { service: backend.service, address, cause: cause + overTls });
   }

@@ -4,6 +4,7 @@ import type { Network } from "../../api/rules/ip.ts";
 import { reasonPhrases } from "../../rpc/http1/exchange.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
+import { ErrorCode, Http2Error } from "../../rpc/model/http2-errors.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 import { type Destination, type ForwardPolicy, forward } from "../../rpc/proxy/forward.ts";
 import type { Origin } from "../../rpc/proxy/origin.ts";
@@ -293,6 +294,12 @@ export class RequestHandler implements Destination, CompletedRequest {
 
   onConnectFailed(origin: Origin, error: Error): void {
     this.#port.monitor?.failed(this.source!, this.#backend!, origin, error);
+  }
+
+  onResponseFailed(error: Error): void {
+    // A backend that cancels one stream is still reachable.
+    if (error instanceof Http2Error && error.code !== ErrorCode.CONNECT_ERROR) return;
+    this.#port.monitor?.failed(this.source!, this.#backend!, this.#origin, error);
   }
 
   fail(status: number, error: Error): void {

@@ -800,3 +800,40 @@ test("a HEAD request with an invalid path gets 400 without a body over HTTP/2", 
   expect(Number(head[":status"])).toBe(400);
   expect(body).toBe("");
 });
+
+test("a new client timeout applies to a connection that is open", async () => {
+  const { connect, dataPath, update } = await open([echo()]);
+  const socket = connect();
+  socket.write("GET / HTTP/1.1\r\nhost: a\r\n\r\n");
+  await once(socket, "data");
+  dataPath.clientTimeout = 20;
+  await update(catchAllIngress);
+  await once(socket.resume(), "close");
+  expect(socket.destroyed).toBe(true);
+});
+
+test.each([
+  ["a download", "", "200 OK\r\ncontent-length: 999999999"],
+  [
+    "a WebSocket",
+    "connection: upgrade\r\nupgrade: websocket\r\n",
+    "101 OK\r\nconnection: upgrade\r\nupgrade: websocket",
+  ],
+])("a backend's reset ends %s whose client is behind", async (_, fields, head) => {
+  const accepted = Promise.withResolvers<net.Socket>();
+  const port = await rawServer((_, socket) => {
+    socket.write(`HTTP/1.1 ${head}\r\n\r\n${"x".repeat(32 << 20)}`);
+    accepted.resolve(socket);
+  });
+  const client = (await open([port])).connect();
+  client.write(`GET / HTTP/1.1\r\nhost: a\r\n${fields}\r\n`);
+  await once(client, "readable");
+  (await accepted.promise).resetAndDestroy();
+  await new Promise((resolve) =>
+    client
+      .on("close", resolve)
+      .on("data", () => {})
+      .resume(),
+  );
+  expect(client.bytesRead).toBeLessThan(32 << 20);
+});

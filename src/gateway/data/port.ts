@@ -22,11 +22,11 @@ export interface DataPath {
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
   readonly monitor?: PortContext["monitor"];
-  /** Replaced when the setting changes. */
+  /** This and the two limits are replaced when the settings change. */
   trustedProxies: readonly Network[];
-  readonly maxHeaderBytes: number;
+  maxHeaderBytes: number;
   /** Milliseconds; 0 is no limit. */
-  readonly clientTimeout: number;
+  clientTimeout: number;
   /**
    * Returns the client's IP, if kube-proxy has relayed a connection to this port.
    * @param source the connection's "ip:port"
@@ -82,7 +82,7 @@ export class Port implements PortContext {
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
   readonly monitor: PortContext["monitor"];
-  readonly bodyTimeout: number;
+  bodyTimeout: number;
   trustedProxies: readonly Network[];
   readonly fallbackPorts: PortContext["fallbackPorts"];
   readonly onUnknownClient: PortContext["onUnknownClient"];
@@ -132,6 +132,8 @@ export class Port implements PortContext {
     this.router = router;
     if (this.trustedProxies !== this.#dataPath.trustedProxies) this.#clients = new WeakMap();
     this.trustedProxies = this.#dataPath.trustedProxies;
+    this.bodyTimeout = this.#dataPath.clientTimeout;
+    for (const listener of this.#listeners) listener.useLimits(this.#limits());
     const certificate = this.tls ? this.#certificateWithoutSni() : undefined;
     if (!certificate || certificate === this.#certificate) return;
     this.#certificate = certificate;
@@ -149,16 +151,11 @@ export class Port implements PortContext {
     return configured && contextOf(configured) ? configured : defaultCertificate();
   }
 
-  #options(): ListenOptions {
+  #limits(): Pick<ListenOptions, "limits" | "maxHeaderListSize"> {
     const { maxHeaderBytes, clientTimeout } = this.#dataPath;
     const timeout = clientTimeout || Number.POSITIVE_INFINITY;
-    const request = (exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer) =>
-      new RequestHandler(this, exchange, this.#clientOf(peer)).start(fields, end);
     return {
-      proxy: true,
       maxHeaderListSize: maxHeaderBytes,
-      maxConcurrentStreams: 250,
-      tcpKeepAlive: 60_000,
       limits: {
         handshakeTimeout: timeout,
         maxIdle: timeout,
@@ -166,6 +163,17 @@ export class Port implements PortContext {
         stallBytes: 0,
         lingerTimeout: timeout,
       },
+    };
+  }
+
+  #options(): ListenOptions {
+    const request = (exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer) =>
+      new RequestHandler(this, exchange, this.#clientOf(peer)).start(fields, end);
+    return {
+      ...this.#limits(),
+      proxy: true,
+      maxConcurrentStreams: 250,
+      tcpKeepAlive: 60_000,
       ...(this.#certificate && {
         tls: { cert: this.#certificate.cert, key: this.#certificate.key },
       }),

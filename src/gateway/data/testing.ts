@@ -101,6 +101,7 @@ export async function open(
   };
   return {
     ...path,
+    dataPath: path,
     url,
     slices,
     get,

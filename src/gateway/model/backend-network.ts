@@ -7,7 +7,7 @@ export interface BackendNetwork {
   /** Resolves when the network exists, or is overdue. */
   settled(): Promise<void>;
   /** Resolves with the network policy that keeps connections from an address, if one is found. */
-  explainTimeout(ip: string, port: number): Promise<string | undefined>;
+  findDenial(ip: string, port: number): Promise<string | undefined>;
 }
 
 /** A request gets a 503, with the message as its reason. */

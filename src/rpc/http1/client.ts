@@ -256,7 +256,7 @@ export class Http1Client {
 
   close(error: Http2Error): void {
     if (error.cause === undefined) this.inputEnded();
-    else this.#fail(error.message);
+    else this.#fail(error);
   }
 
   /** Closes the connection once it is idle. */
@@ -317,11 +317,11 @@ export class Http1Client {
     this.#events.idle();
   }
 
-  #fail(message: string): void {
+  #fail(reason: string | Http2Error): void {
     const call = this.#call;
     this.#close();
     call?.listener.failed({
-      error: new Http2Error(ErrorCode.CONNECT_ERROR, message),
+      error: typeof reason === "string" ? new Http2Error(ErrorCode.CONNECT_ERROR, reason) : reason,
       unprocessed: false,
       connection: true,
     });

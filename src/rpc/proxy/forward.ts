@@ -57,6 +57,8 @@ export interface Destination {
   pickOrigin(failed: Origin | undefined): Origin | undefined;
   /** Called for each failed connection, even if it is retried or the client has left meanwhile. */
   onConnectFailed?(origin: Origin, error: Error): void;
+  /** The server has failed in the middle of its response. `onComplete` follows. */
+  onResponseFailed?(error: Error): void;
   /** Rewrites the server's response headers. */
   rewriteResponseHeaders(fields: readonly string[]): readonly string[];
   /**
@@ -380,6 +382,7 @@ class Forward implements StreamListener {
     if (!this.#responded) return this.#destination.fail(status, error);
     // The client must not take a truncated body for a complete one.
     this.#client.reset(ErrorCode.INTERNAL_ERROR);
+    if (status === 502) this.#destination.onResponseFailed?.(error);
     this.#destination.onComplete(this.#sent, error);
   }
 

@@ -57,7 +57,7 @@ interface Activity {
 
 /** Enforces ConnectionLimits on each sweep(). It has no timer. */
 export class ConnectionTimeouts {
-  readonly #limits: ConnectionLimits;
+  limits: ConnectionLimits;
   readonly #now: () => number;
   readonly #random: () => number;
   readonly #records = new Map<TimedConnection, Activity>();
@@ -67,7 +67,7 @@ export class ConnectionTimeouts {
    * @param random from 0 to 1, for jitter
    */
   constructor(limits: ConnectionLimits, now: () => number, random: () => number) {
-    this.#limits = limits;
+    this.limits = limits;
     this.#now = now;
     this.#random = random;
   }
@@ -75,7 +75,7 @@ export class ConnectionTimeouts {
   /** The sweep interval that the limits require, in milliseconds. */
   get interval(): number {
     const { handshakeTimeout, maxIdle, maxAge, maxAgeGrace, stallTimeout, lingerTimeout } =
-      this.#limits;
+      this.limits;
     const shortest = Math.min(
       ...[
         handshakeTimeout,
@@ -97,7 +97,7 @@ export class ConnectionTimeouts {
   watch(timed: TimedConnection): void {
     const now = this.#now();
     const expiresAt =
-      now + (this.#limits.maxAge ?? Number.POSITIVE_INFINITY) * (0.9 + 0.2 * this.#random());
+      now + (this.limits.maxAge ?? Number.POSITIVE_INFINITY) * (0.9 + 0.2 * this.#random());
     this.#records.set(timed, {
       openedAt: now,
       expiresAt,
@@ -124,11 +124,11 @@ export class ConnectionTimeouts {
       handshakeTimeout = 120_000,
       maxIdle = Number.POSITIVE_INFINITY,
       maxAgeGrace = Number.POSITIVE_INFINITY,
-    } = this.#limits;
+    } = this.limits;
     const { connection } = timed;
     if (connection.ended) {
       record.endedAt ??= now;
-      if (now - record.endedAt >= (this.#limits.lingerTimeout ?? 5000)) timed.terminate();
+      if (now - record.endedAt >= (this.limits.lingerTimeout ?? 5000)) timed.terminate();
       return;
     }
     if (!connection.established) {
@@ -136,7 +136,7 @@ export class ConnectionTimeouts {
         abortConnection(timed, "no request within the time for a handshake");
       return;
     }
-    const { stallBytes = 16 * 1024 * 1024, stallTimeout = 60_000 } = this.#limits;
+    const { stallBytes = 16 * 1024 * 1024, stallTimeout = 60_000 } = this.limits;
     if (connection.progress !== record.progress || connection.backlog <= stallBytes) {
       record.progress = connection.progress;
       record.progressAt = now;
@@ -171,7 +171,17 @@ export class TimeoutTimer {
 
   watch(timed: TimedConnection): void {
     this.#timeouts.watch(timed);
-    if (this.#timer) return;
+    if (!this.#timer) this.#startTimer();
+  }
+
+  useLimits(limits: ConnectionLimits): void {
+    const { interval } = this.#timeouts;
+    this.#timeouts.limits = limits;
+    if (this.#timer && interval !== this.#timeouts.interval) this.#startTimer();
+  }
+
+  #startTimer(): void {
+    clearInterval(this.#timer);
     this.#timer = setInterval(() => this.#timeouts.sweep(), this.#timeouts.interval);
     this.#timer.unref();
   }

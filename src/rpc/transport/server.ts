@@ -102,6 +102,8 @@ export interface Http2Listener {
    * handshake.
    */
   useClientCa(clientCa: string): Promise<void>;
+  /** The timeouts also apply to open connections, and the header limit only to new ones. */
+  useLimits(changed: Pick<ListenOptions, "limits" | "maxHeaderListSize">): void;
   /** While suspended, HTTP/2 connections are closed and refused, and HTTP/1.1 is still served. */
   suspendHttp2(isSuspended: boolean): void;
   /** Stops accepting connections and requests. */
@@ -137,6 +139,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   const identities = new WeakMap<object, ClientCertificate | undefined>();
   const expiryTimers = new WeakMap<object, ReturnType<typeof setTimeout>>();
   let { tls } = options;
+  let connectionOptions: ConnectionOptions = options;
   const { goawayChance = 0, upgrades } = options;
   let closing = false;
   let isHttp2Suspended = false;
@@ -184,7 +187,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         },
         respondedEarly: options.proxy ? resetLater : undefined,
       },
-      options,
+      connectionOptions,
     );
     peer.goAway = () => connection.drain();
     return connection;
@@ -211,7 +214,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
           raw: options.proxy && !tls ? rawSocketOf(socket) : undefined,
         },
         options.tls ? "https" : "http",
-        { maxHead: options.maxHeaderListSize, proxy: options.proxy },
+        { maxHead: connectionOptions.maxHeaderListSize, proxy: options.proxy },
       );
 
   /** Closes the connection, and returns false, if its certificate is needed and no longer valid. */
@@ -329,6 +332,10 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       changeTls({ clientCa });
       undetected.close();
       for (const owner of owners) owner.connection.drain();
+    },
+    useLimits(changed) {
+      connectionOptions = { ...options, ...changed };
+      timeouts.useLimits(changed.limits ?? {});
     },
     suspendHttp2(isSuspended) {
       isHttp2Suspended = isSuspended;

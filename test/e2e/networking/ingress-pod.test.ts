@@ -17,7 +17,13 @@ test.skipIf(lacks(...containers, "kubectl", "curl"))(
     await host.sh(`kubun up --name dev --detach --nodes 2 --kubernetes-version ${OLDER_VERSION}`);
     await lab.deploy();
     await lab.checkPolicies();
+    await lab.checkCutConnection();
+    await lab.checkWrongTargetPort();
     await lab.checkOutlastsControlPlane();
+    for (const mode of ["--dry-run", "--detach"])
+      expect(await host.sh(`kubun up --name dev ${mode} --ingress-http-port 8081 2>&1`)).toContain(
+        "a change of --ingress-http-port restarts the gateway",
+      );
     await lab.kubun("down --grace-period 0");
     expect(await lab.gatewayProcess()).toBe("");
   },

@@ -9,7 +9,12 @@ const NEWER_VERSION = "1.36";
 
 const SERVER = `Bun.serve({
   port: 8080,
-  fetch: (request, server) => server.upgrade(request) ? undefined : new Response(process.env.HOSTNAME),
+  idleTimeout: 0,
+  fetch(request, server) {
+    if (server.upgrade(request)) return;
+    if (!request.url.endsWith("/stream")) return new Response(process.env.HOSTNAME);
+    return new Response(new ReadableStream({ start: (stream) => stream.enqueue("first") }));
+  },
   websocket: { message: (socket, text) => socket.send(text) },
 })`;
 
@@ -46,11 +51,11 @@ const workload = [
   },
 ];
 
-const policy = (name: string, ingress: object[]): object => ({
+const policy = (name: string, ingress: object[], matchLabels = {}): object => ({
   apiVersion: "networking.k8s.io/v1",
   kind: "NetworkPolicy",
   metadata: { name },
-  spec: { podSelector: {}, ingress },
+  spec: { podSelector: { matchLabels }, ingress },
 });
 
 const gatewayPeer = {
@@ -143,6 +148,51 @@ export class IngressLab {
     expect(await this.sh(reach)).toContain("default/from-gateway");
   }
 
+  /** Needs the policies of `checkPolicies`, and leaves them. */
+  async checkCutConnection(): Promise<void> {
+    const { port, dataDir } = this.#options;
+    // The Events of this Ingress are not held back by those of earlier failures.
+    await this.sh("kubectl create ingress cut --rule='cut.test/*=web:8080'");
+    await until("an address", () => this.sh("kubectl get ingress cut -o jsonpath={..ip}"));
+    const curl = `curl -sN -m 60 -H 'Host: cut.test' -o streamed http://127.0.0.1:${port}/stream`;
+    const exitCode = this.sh(`${curl} && echo 0 || echo $?`);
+    await until("the response to start", () => this.sh("cat streamed 2>/dev/null || true"));
+    await this.sh("kubectl delete networkpolicy from-gateway");
+    // curl's codes for a truncated body and for a reset. A timeout is 28.
+    expect(await exitCode).toMatch(/^(18|56)$/m);
+    await eventually(async () =>
+      expect(await this.sh("kubectl events --for ingress/cut")).toMatch(
+        /reset by peer[^(]*; network policies block .*default\/deny-all/,
+      ),
+    );
+
+    const names = await this.sh(
+      "kubectl get pods -l app=web -o jsonpath={.items[*].metadata.name}",
+    );
+    const [admitted, denied] = names.trim().split(" ");
+    await this.sh(`kubectl label pod ${admitted} admitted=yes`);
+    const rule = policy("from-gateway", [{ from: [gatewayPeer] }]);
+    await this.apply(policy("from-gateway", [{ from: [gatewayPeer] }], { admitted: "yes" }));
+    const [gateway] = await this.gatewayPods();
+    const reach = `kubun reach --data-dir ${dataDir} kube-system/${gateway} ds/web:8080`;
+    expect(await this.sh(`! ${reach}`)).toMatch(
+      new RegExp(`ingress of ${denied}: no rule.*\n1 of 2 `),
+    );
+    await this.apply(rule);
+    await this.expectBothPods();
+  }
+
+  async checkWrongTargetPort(): Promise<void> {
+    await this.sh("kubectl expose service web --name typo --port 80 --target-port htp");
+    await this.sh("kubectl create ingress typo --rule='typo.test/*=typo:80'");
+    const curl = `curl -s -m 2 -H 'Host: typo.test' http://127.0.0.1:${this.#options.port}/`;
+    await eventually(async () =>
+      expect(await this.sh(`${curl}; kubectl events --for ingress/typo`)).toContain(
+        'no ready pod has a port named "htp"',
+      ),
+    );
+  }
+
   /** The cluster must have OLDER_VERSION. */
   async checkOutlastsControlPlane(): Promise<void> {
     const { port, dataDir, bun = process.execPath } = this.#options;
@@ -157,8 +207,13 @@ export class IngressLab {
       JSON.parse(await this.sh(`cat ${dataDir}/cluster.json`)).pid;
     try {
       await flowing();
-      await this.kubun("up --detach --ingress-access-log --ingress-class nginx --gateway-api");
+      const limits = "--ingress-client-timeout 120 --ingress-max-header-bytes 2048";
+      await this.kubun(
+        `up --detach --ingress-access-log --ingress-class nginx --gateway-api ${limits}`,
+      );
       await flowing();
+      const large = `curl -s -o /dev/null -w '%{http_code}' -H 'X: ${"x".repeat(4096)}' http://127.0.0.1:${port}/`;
+      await eventually(async () => expect(await this.sh(large)).toContain("431"));
       expect(await this.kubun("logs gateway")).toContain('path="/"');
       await this.kubun(`up --detach --kubernetes-version ${NEWER_VERSION}`);
       await flowing();

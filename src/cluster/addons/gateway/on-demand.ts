@@ -208,6 +208,8 @@ export class OnDemandGateway implements Component {
       ingressAccessLog,
       ingressIgnoreRestrictions,
       ingressTrustedProxies,
+      ingressMaxHeaderBytes,
+      ingressClientTimeout,
       ...configured
     } = this.#options.settings;
     const live: LiveProgramSettings = {
@@ -215,6 +217,8 @@ export class OnDemandGateway implements Component {
       ingressAccessLog,
       ingressIgnoreRestrictions,
       ingressTrustedProxies,
+      ingressMaxHeaderBytes,
+      ingressClientTimeout,
       verbosity,
     };
     const liveSettingsFile = join(addonRunDir(runDir, this.name), "live-settings.json");

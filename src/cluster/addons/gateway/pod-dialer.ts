@@ -3,7 +3,7 @@
 import { closeSync, fstatSync, openSync, statSync } from "node:fs";
 import { GATEWAY_POD_NAMESPACE, gatewayPodName } from "../../../api/rules/gateway-pod.ts";
 import { NoBackendNetwork } from "../../../gateway/model/backend-network.ts";
-import { sockaddrOf } from "../../../network/relay/sockets.ts";
+import { setOption, sockaddrOf } from "../../../network/relay/sockets.ts";
 import { closeDescriptor, libc, ptr } from "../../../platform/ffi.ts";
 import { connectFrom } from "../../../platform/linux/netns.ts";
 import { logger } from "../../../platform/log.ts";
@@ -21,6 +21,11 @@ const START_TIMEOUT = 10_000;
 /** Milliseconds between checks, while the pod is expected to start, and otherwise. */
 const intervals = { starting: 100, steady: 1000 };
 const CRI_TIMEOUT = 2000;
+/**
+ * Seconds of silence before a TCP keep-alive probe, and between probes. A policy resets a connection
+ * only in reply to a packet, and the gateway sends none while it reads a response.
+ */
+const KEEPALIVE_PERIOD = 5;
 
 /** Undefined if the file is gone, as the namespace of a process that has ended. */
 function inodeOf(path: string): number | undefined {
@@ -57,6 +62,9 @@ class HeldNamespace {
       closeDescriptor(fd);
       throw new Error("the gateway's pod has stopped");
     }
+    setOption(fd, "keepAlive", 1);
+    setOption(fd, "keepIdle", KEEPALIVE_PERIOD);
+    setOption(fd, "keepInterval", KEEPALIVE_PERIOD);
     this.#sockets.set(fd, fstatSync(fd).ino);
     return fd;
   }

@@ -1,4 +1,5 @@
 // Finds the network policy that keeps the gateway's pod from a backend.
+import { BLOCKED_BY_POLICY } from "../../../api/rules/backend-events.ts";
 import { GATEWAY_POD_NAMESPACE, gatewayPodName } from "../../../api/rules/gateway-pod.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { logger } from "../../../platform/log.ts";
@@ -41,6 +42,6 @@ export class GatewayPolicies {
     const connection = { from, to: ip, protocol: "TCP", port: String(port) } as const;
     const { allowed, unknown, egress, ingress } = await reachability(this.#transport, connection);
     if (allowed || unknown) return undefined;
-    return `network policies block the pod ${from.namespace}/${from.name} (egress: ${egress}; ingress: ${ingress})`;
+    return `${BLOCKED_BY_POLICY} the pod ${from.namespace}/${from.name} (egress: ${egress}; ingress: ${ingress})`;
   }
 }

@@ -63,7 +63,7 @@ class GatewayProgram extends Gateway {
       backendNetwork: {
         openTcp: dialer.openTcp,
         settled: () => dialer.settled(),
-        explainTimeout: (ip, port) => policies.findDenial(ip, port),
+        findDenial: (ip, port) => policies.findDenial(ip, port),
       },
     });
     this.#host = options.advertiseAddress;

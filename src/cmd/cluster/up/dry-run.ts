@@ -9,6 +9,7 @@ import { chooseEdits } from "../../../cluster/lifecycle/edits.ts";
 import { resolveLocalSpec } from "../../../cluster/lifecycle/launch.ts";
 import type { LaunchOptions } from "../../../cluster/lifecycle/launch-options.ts";
 import { checkOpenable } from "../../../cluster/lifecycle/openable.ts";
+import { gatewayRestartWarnings } from "../../../cluster/lifecycle/reconfigure.ts";
 import { editSavedLists } from "../../../cluster/lifecycle/saved-lists.ts";
 import { checkStart } from "../../../cluster/lifecycle/service/checks.ts";
 import { type Reporter, withStoredPaths } from "../../../cluster/lifecycle/up.ts";
@@ -81,6 +82,7 @@ export async function dryRun(
   if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
   const { spec, warnings, notes } = await checkStart(chosen, desired, request);
   if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
+  if (stored) warnings.push(...gatewayRestartWarnings(dir, stored, desired));
   warnings.forEach(report.warn);
   await checkManifests(dir, spec);
 

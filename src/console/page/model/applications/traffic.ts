@@ -4,6 +4,7 @@ import type { KubeObject } from "../../../../api/object.ts";
 import {
   BACKEND_REACHABLE,
   BACKEND_UNREACHABLE,
+  BLOCKED_BY_POLICY,
   isConnectTimeout,
   parseBackendReport,
 } from "../../../../api/rules/backend-events.ts";
@@ -120,7 +121,7 @@ export function proxyProblem(context: Context, service: core.Service): TrafficPr
     const startedAt = endpoint.pod && startOfContainers(endpoint.pod as core.Pod);
     if (Date.parse(startedAt ?? "") > at) continue;
     // A policy drops packets. Its own mark goes when it is repaired, and this one would stay.
-    if (endpoint.pod && isConnectTimeout(cause)) continue;
+    if (endpoint.pod && (isConnectTimeout(cause) || cause.includes(BLOCKED_BY_POLICY))) continue;
     const message = `The Ingress proxy's last request to ${address} failed: ${cause}`;
     const tone = now - at < FAILURE_CERTAINTY ? "bad" : "busy";
     return { ...endpoint, tone, label: "Unreachable", message, isEarly: isRecent(startedAt, at) };
