@@ -13,12 +13,27 @@ export interface Installation {
   /** Whether the pod has a certificate that another program renews. */
   readonly hasMountedCertificate: boolean;
   /** The webhooks of the running operators. */
-  readonly webhooks: Set<{ readonly path: string; readonly answer: Webhook }>;
+  readonly webhooks: Set<{
+    readonly path: string;
+    /** The versions of its kind that the operator knows. */
+    readonly versions: readonly string[];
+    readonly answer: Webhook;
+  }>;
+}
+
+/** The API server shows its client the message of a review, but not the body of an HTTP error. */
+function refusalOf(review: unknown, message: string): object {
+  const { apiVersion, kind, request } = review as Record<string, { uid?: string } | string>;
+  const verdict =
+    kind === "ConversionReview"
+      ? { result: { status: "Failure", message } }
+      : { allowed: false, status: { code: 500, message } };
+  return { apiVersion, kind, response: { uid: Object(request).uid, ...verdict } };
 }
 
 /**
  * @param body a review, in JSON
- * @throws Error if no running operator has a webhook at this path
+ * @throws if it is not JSON
  */
 export async function answerWebhook(
   { name, webhooks }: Installation,
@@ -26,6 +41,7 @@ export async function answerWebhook(
   body: string,
 ): Promise<string> {
   const webhook = [...webhooks].find((each) => each.path === path);
-  if (!webhook) throw new Error(`no running operator of ${name} serves ${path}`);
-  return stringifyJson(await webhook.answer(parseJson(body)));
+  const review = parseJson(body);
+  const message = `no running operator of ${name} serves ${path}: deploy an image that has this webhook and every version of the CRD, with its own manifests`;
+  return stringifyJson(webhook ? await webhook.answer(review) : refusalOf(review, message));
 }

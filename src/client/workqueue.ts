@@ -123,6 +123,8 @@ export interface QueueOptions {
   /** Whether a delayed key would find nothing to do, so that a test clock can skip it. */
   isIdle?: (key: string) => boolean;
   loops?: LoopOptions;
+  /** What the log calls the work, when it fails. Default "Reconcile". */
+  activity?: string;
   /** Whether an error is routine, and logged only if it persists. Default `isStaleWrite`. */
   isRace?(error: unknown): boolean;
 }
@@ -150,6 +152,7 @@ export class WorkQueue {
   readonly #clock: Clock;
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
+  readonly #activity: string;
   readonly #isPeriodic: boolean;
   readonly #isIdle: QueueOptions["isIdle"];
   readonly #isRace: (error: unknown) => boolean;
@@ -186,6 +189,7 @@ export class WorkQueue {
     this.#limiter = options.limiter ?? defaultLimiter(this.#clock);
     this.#metrics = options.metrics ?? {};
     this.#log = options.log ?? logger(name);
+    this.#activity = options.activity ?? "Reconcile";
     this.#isPeriodic = options.isPeriodic ?? false;
     this.#isIdle = options.isIdle;
     this.#isRace = options.isRace ?? isStaleWrite;
@@ -328,7 +332,7 @@ export class WorkQueue {
     // These errors are routine: another client wrote first, and its watch event will follow.
     const isRace = this.#isRace(error) && this.requeues(key) + 1 < ROUTINE_FAILURES;
     if (isRace || isNamespaceTerminating(error)) {
-      this.#log.info("Reconcile hit a conflict; requeuing", { ...fields, err: error }, 4);
+      this.#log.info(`${this.#activity} hit a conflict; requeuing`, { ...fields, err: error }, 4);
       return;
     }
     const failures =
@@ -337,11 +341,11 @@ export class WorkQueue {
         log: this.#log,
         clock: this.#clock,
         severity: "error",
-        recovery: "Reconcile no longer fails",
+        recovery: `${this.#activity} no longer fails`,
         fields,
       });
     this.#failureLogs.set(key, failures);
-    failures.failed("Reconcile failed; requeuing", error);
+    failures.failed(`${this.#activity} failed; requeuing`, error);
   }
 
   async #work(key: string): Promise<void> {

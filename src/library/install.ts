@@ -8,6 +8,7 @@ import { serviceNameOf } from "../client/operator/layout.ts";
 import "../client/operator/admission.ts";
 import "../client/operator/controller.ts";
 import "../client/operator/conversion.ts";
+import "../client/operator/conversion-failures.ts";
 import "../client/operator/shared-election.ts";
 import type { BaseBackend } from "./backend.ts";
 

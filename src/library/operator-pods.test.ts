@@ -10,6 +10,7 @@ import * as z from "zod";
 import { CertificateKeeper } from "../client/operator/certificate-keeper.ts";
 import { renewedFiles } from "../client/operator/certificates.ts";
 import { certificatesIn, findIssuer } from "../platform/crypto/certificate.ts";
+import { setLogWriter } from "../platform/log.ts";
 import { freePort } from "../testing/ports.ts";
 import { eventually } from "../testing/until.ts";
 import {
@@ -114,6 +115,56 @@ test("an expired or damaged certificate and a replaced bundle are repaired", asy
   await cluster.in(validating).delete("notes.ops");
   await cluster.install(manifestsOf(operator, options));
   await eventually(() => expectTrusted(cluster, replica));
+});
+
+test("replicas that start without the Secret are trusted, and share it once it is back", async () => {
+  await using cluster = await Cluster.start();
+  const client = await cluster.install(manifestsOf(operator, options));
+  await using a = startReplica(client);
+  await eventually(() => expect(a.problem).toBeUndefined());
+  await cluster.in("v1/Secret", "ops").delete("notes-webhooks");
+  await using b = startReplica(client);
+  await using c = startReplica(client);
+  await eventually(() => expect([b.problem, c.problem]).toEqual([undefined, undefined]));
+  await cluster.clock.advance(30 * MINUTE);
+  await expectTrusted(cluster, a, b, c);
+
+  await cluster.install(manifestsOf(operator, options));
+  await cluster.clock.advance(30 * MINUTE);
+  await eventually(() =>
+    expect(new Set([a, b, c].map(({ served }) => served.at(-1))).size).toBe(1),
+  );
+  await expectTrusted(cluster, a, b, c);
+});
+
+test("a certificate's error is not logged as a failed reconcile", async () => {
+  await using cluster = await Cluster.start();
+  const client = await cluster.install(manifestsOf(operator, options));
+  let log = "";
+  using _log = { [Symbol.dispose]: setLogWriter((line) => (log += line)) };
+  await using _ = startReplica(client, join(import.meta.dir, "no-certificate"));
+  await eventually(() => expect(log).toContain("webhooks' certificate failed"));
+  expect(log).not.toContain("Reconcile failed");
+});
+
+test("a reconcile that meets a webhook without pods is logged without a stack", async () => {
+  await using cluster = await Cluster.start();
+  await cluster.apply(v1.crd);
+  await cluster.in(v1).create({ metadata: { name: "a" }, spec: {} });
+  const guard = { of: builtin("v1/ConfigMap"), validate() {}, async reconcile() {} };
+  await cluster.install(manifestsOf({ ...guard, validate: undefined }, options));
+  await cluster.apply(manifestsOf(guard, options));
+  let log = "";
+  using _log = { [Symbol.dispose]: setLogWriter((line) => (log += line)) };
+  void operate(cluster.client, {
+    of: v1,
+    async reconcile(_, { client }) {
+      await client.apply("v1/ConfigMap", { metadata: { name: "a" } });
+      return { requeueAfter: 100 };
+    },
+  });
+  await eventually(() => expect(log).toMatch(/Reconcile failed.*failed calling webhook.*"Note"/));
+  expect(log).not.toContain("stack=");
 });
 
 test("a mounted certificate is reloaded, and its CA replaces the old one after a while", async () => {

@@ -336,11 +336,12 @@ test("the rules grant only what the definition needs", () => {
     "team deployments get,list,watch,create,patch",
     "team events create,patch",
     "ops secrets caches-webhooks list,watch,patch",
+    "ops deployments caches get",
     "ops leases create",
     "ops leases caches get,update",
-    "* mutatingwebhookconfigurations caches.ops list,watch,patch",
-    "* validatingwebhookconfigurations caches.ops list,watch,patch",
-    "* customresourcedefinitions caches.example.com list,watch,patch",
+    "* mutatingwebhookconfigurations caches.ops list,watch,patch,get",
+    "* validatingwebhookconfigurations caches.ops list,watch,patch,get",
+    "* customresourcedefinitions caches.example.com list,watch,patch,get",
   ]);
 });
 

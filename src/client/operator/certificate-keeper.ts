@@ -2,7 +2,6 @@
 // replica does this, and a conflict decides between them.
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { WebhookClientConfig } from "../../api/gen/apiextensions/v1.ts";
 import type { Secret } from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
@@ -12,6 +11,7 @@ import { qualifiedResource } from "../failed-requests.ts";
 import { type Informer, InformerFactory } from "../informer.ts";
 import { builtin, type Collection, secrets } from "../resources.ts";
 import { isStaleWrite, type Outcome, WorkQueue } from "../workqueue.ts";
+import { type Caller, kindOfHook, ownConfigsOf } from "./callers.ts";
 import {
   bundleWith,
   credentialsIn,
@@ -20,29 +20,11 @@ import {
   renewedFiles,
 } from "./certificates.ts";
 import type { Operator } from "./definition.ts";
-import { clusterNameOf, type Hook, hooksOf, type Identity, serviceNameOf } from "./layout.ts";
+import { clusterNameOf, hooksOf, type Identity, serviceNameOf } from "./layout.ts";
 
 /** Milliseconds between checks of the certificate's age, or of the mounted files. */
 const CHECK_PERIOD = 60_000;
 const FIELD_MANAGER = "webhook-ca-bundles";
-
-const kindOfHook = {
-  convert: "apiextensions.k8s.io/v1/CustomResourceDefinition",
-  default: "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration",
-  validate: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",
-} as const satisfies Record<Hook, string>;
-
-/** A CRD or a webhook configuration. */
-interface Caller extends KubeObject {
-  spec?: { conversion?: { webhook?: { clientConfig?: WebhookClientConfig } } };
-  webhooks?: { clientConfig: WebhookClientConfig }[];
-}
-
-/** Each clientConfig, after its JSON pointer. */
-const clientConfigsOf = ({ spec, webhooks }: Caller): [string, WebhookClientConfig | undefined][] =>
-  webhooks?.map(({ clientConfig }, i) => [`/webhooks/${i}/clientConfig`, clientConfig]) ?? [
-    ["/spec/conversion/webhook/clientConfig", spec?.conversion?.webhook?.clientConfig],
-  ];
 
 const encoded = (text: string): string => Buffer.from(text).toString("base64");
 const decoded = (base64 = ""): string => Buffer.from(base64, "base64").toString();
@@ -70,6 +52,9 @@ export class CertificateKeeper implements AsyncDisposable {
   readonly #callers = new Map<Informer<Caller>, Collection>();
   /** Since when each bundle has had its content. */
   readonly #bundles = new Map<string, { text: string; since: number }>();
+  /** The files of the Secret as last seen, or the replica's own while it is missing. */
+  #files: Record<string, string> = {};
+  #isSecretMissing = false;
   #isServing = false;
   #isSettled = false;
   #problem: string | undefined = "the webhooks have no certificate yet";
@@ -81,7 +66,12 @@ export class CertificateKeeper implements AsyncDisposable {
     this.#options = options;
     this.#informers = new InformerFactory(client.transport, { clock, log });
     const isIdle = (): boolean => this.#isSettled;
-    this.#queue = new WorkQueue("certificate", () => this.#sync(), { clock, log, isIdle });
+    this.#queue = new WorkQueue("certificate", () => this.#sync(), {
+      clock,
+      log,
+      isIdle,
+      activity: "Upkeep of the webhooks' certificate",
+    });
     if (!options.directory)
       this.#secret = this.#watch(secrets, serviceNameOf(options), options.namespace);
     this.#informers.start();
@@ -155,22 +145,31 @@ export class CertificateKeeper implements AsyncDisposable {
     const host = `${name}.${namespace}.svc`;
     const now = this.#client.clock.now();
     const [secret] = this.#secret!.lister.list();
-    if (!secret)
-      throw new Error(`the Secret ${namespace}/${name} is missing: apply the manifests again`);
-    const files = Object.entries(secret.data ?? {}).map(([file, data]) => [file, decoded(data)]);
-    let credentials = credentialsIn(Object.fromEntries(files), host, now);
+    const log = logger(this.#client.name);
+    // Permission to create a Secret would let the operator get any ServiceAccount's token.
+    if (!secret && !this.#isSecretMissing)
+      log.warn(
+        `The Secret ${namespace}/${name} is missing, so each replica keeps a certificate in memory; apply the manifests again`,
+      );
+    this.#isSecretMissing = !secret;
+    if (secret)
+      this.#files = Object.fromEntries(
+        Object.entries(secret.data ?? {}).map(([file, data]) => [file, decoded(data)]),
+      );
+    let credentials = credentialsIn(this.#files, host, now);
     if (needsRenewal(credentials, now)) {
-      const renewed = renewedFiles(credentials, host, now);
-      const data = Object.entries(renewed).map(([file, text]) => [
-        file,
-        text ? encoded(text) : null,
-      ]);
-      await this.#client.transport.patch({ ...secrets, namespace, name }, "merge", {
-        metadata: { resourceVersion: secret.metadata.resourceVersion },
-        data: Object.fromEntries(data),
-      });
-      logger(this.#client.name).info("Issued a certificate for the webhooks", { host });
-      credentials = credentialsIn(renewed, host, now);
+      const renewed = Object.entries(renewedFiles(credentials, host, now));
+      const data = renewed.map(([file, text]) => [file, text ? encoded(text) : null]);
+      if (secret)
+        await this.#client.transport.patch({ ...secrets, namespace, name }, "merge", {
+          metadata: { resourceVersion: secret.metadata.resourceVersion },
+          data: Object.fromEntries(data),
+        });
+      log.info("Issued a certificate for the webhooks", { host });
+      this.#files = Object.fromEntries(
+        renewed.flatMap(([file, text]) => (text ? [[file, text]] : [])),
+      );
+      credentials = credentialsIn(this.#files, host, now);
     }
     return {
       pair: credentialToServe(credentials, now),
@@ -180,11 +179,11 @@ export class CertificateKeeper implements AsyncDisposable {
   }
 
   async #inject(of: Collection, caller: Caller, cas: string): Promise<void> {
-    const changes = clientConfigsOf(caller).flatMap(([path, config]) => {
-      const { name, namespace } = config?.service ?? {};
-      if (name !== serviceNameOf(this.#options) || namespace !== this.#options.namespace) return [];
-      const current = decoded(config!.caBundle);
-      const wanted = bundleWith(cas, current, this.#ageOf(caller.metadata.uid + path, current));
+    const changes = ownConfigsOf(caller, this.#options).flatMap(([path, config]) => {
+      const current = decoded(config.caBundle);
+      const age = this.#ageOf(caller.metadata.uid + path, current);
+      // Without the Secret, the other CAs may be those of running replicas.
+      const wanted = bundleWith(cas, current, this.#isSecretMissing ? 0 : age);
       return wanted === current
         ? []
         : [{ op: "add", path: `${path}/caBundle`, value: encoded(wanted) }];

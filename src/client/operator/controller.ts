@@ -1,5 +1,6 @@
 // An operator while it leads: informers, and a reconcile call whenever an object or its dependents
 // change.
+import { deepEqual } from "../../api/equal.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import {
   isConflict,
@@ -22,6 +23,7 @@ import { warnOfRefusedSpec } from "../spec-check.ts";
 import { type LoopOptions, type Outcome, WorkQueue } from "../workqueue.ts";
 import { type CacheLimits, finalizerOf, type Operator, type Tools } from "./definition.ts";
 import { Finalizer } from "./finalizer.ts";
+import { forgottenFieldsOf } from "./forgotten-fields.ts";
 import type { ControllerMetrics, ReconcileResult } from "./metrics.ts";
 import { missingPermissionOf } from "./permissions.ts";
 import { RetiredVersions } from "./retired-versions.ts";
@@ -68,9 +70,9 @@ function operatorLogger(name: string, kind: string): Logger {
   return {
     ...log,
     error(message, error, fields) {
-      const stack = framesOf(error)
-        .map((frame) => frame.trim())
-        .join(" ");
+      // The stack of a request says nothing about a webhook that is down.
+      const isOutage = /conversion webhook|failed calling webhook/.test(String(error));
+      const stack = (isOutage ? [] : framesOf(error)).map((frame) => frame.trim()).join(" ");
       log.error(message, error, { kind, ...fields, stack: stack || undefined });
     },
   };
@@ -210,11 +212,14 @@ export class Controller<T extends KubeObject> {
     this.#objects.on({
       add: (object) => {
         void warnOfRefusedSpec(of, object);
+        this.#reportForgottenFields(object);
         this.#queue.add(keyOf(object));
       },
       update: (before, after) => {
         if (before.metadata.generation !== after.metadata.generation)
           void warnOfRefusedSpec(of, after);
+        if (!deepEqual(before.metadata.annotations, after.metadata.annotations))
+          this.#reportForgottenFields(after);
         if (this.#isRelevant(before, after)) this.#queue.add(keyOf(after));
       },
       delete: (object) => {
@@ -231,6 +236,17 @@ export class Controller<T extends KubeObject> {
       this.#watchRelated({ ...limits, ...other }, (object) =>
         keysOfWoken(wakes(object, this.#objects.lister)),
       );
+  }
+
+  #reportForgottenFields(object: Stored<T>): void {
+    const { of } = this.#operator;
+    const message = forgottenFieldsOf(of, object);
+    if (!message) return;
+    this.#log.warn(message, { kind: of.kind });
+    const note = message.slice(0, MAX_EVENT_LENGTH);
+    this.#events.event(referenceTo(object, of), "Warning", "FieldDropped", note);
+    // A test must fail even if it reads only the old version, where the object looks whole.
+    if (this.#options.installation?.isInProcess) this.#failed.abort(new Error(message));
   }
 
   #watchRelated(of: Collection, keysOf: (object: KubeObject) => string[]): void {

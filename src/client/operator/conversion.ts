@@ -19,7 +19,7 @@ type Content = { spec?: unknown; status?: unknown };
 type Resource = KubeObject & Content;
 
 /** A field that a round trip changes. Without a value, the round trip adds it. */
-interface Loss {
+export interface Loss {
   path: string[];
   value?: unknown;
   /** How many of the field's nearest parents the round trip drops too. */
@@ -89,7 +89,7 @@ function lossesOf(value: unknown, became: unknown, path: string[], parents = 0):
 }
 
 /** A copy with the field's earlier value, unless its parent was removed in the other version. */
-function withRestored(parent: unknown, loss: Loss): unknown {
+export function withRestored(parent: unknown, loss: Loss): unknown {
   const [name, ...path] = loss.path;
   if (name === undefined) return loss.value;
   const fields = parent ?? (path.length < (loss.parents ?? 0) ? {} : undefined);
@@ -103,7 +103,7 @@ function withRestored(parent: unknown, loss: Loss): unknown {
 }
 
 // Users can edit the annotation, and a conversion that fails would block every list.
-function succeeds(check: () => boolean): boolean {
+export function succeeds(check: () => boolean): boolean {
   try {
     return check();
   } catch {
@@ -123,6 +123,12 @@ function lossIn(text: string): Loss[] {
   return succeeds(isLoss) ? [parseJson(text) as Loss] : [];
 }
 
+/** The fields of this version that the object keeps in annotations. */
+export const savedLosses = ({ metadata }: KubeObject, version: Version): Loss[] =>
+  Object.entries(metadata.annotations ?? {}).flatMap(([key, text]) =>
+    key.startsWith(prefixOf(version)) ? lossIn(text) : [],
+  );
+
 function step(
   object: Resource,
   from: Version,
@@ -131,7 +137,6 @@ function step(
   back: Convert,
 ): Resource {
   const entries = Object.entries(object.metadata.annotations ?? {});
-  const saved = entries.filter(([key]) => key.startsWith(prefixOf(to)));
   let result = converted(object, there, from, to);
   const returned = converted(result, back, to, from);
   // An edit in the other version wins, so only what that version cannot see is restored.
@@ -141,7 +146,7 @@ function step(
     if (isUnseen) result = restored;
     return isUnseen;
   };
-  const losses = saved.flatMap(([, text]) => lossIn(text));
+  const losses = savedLosses(object, to);
   if (losses.length > 0 && !restore(losses)) for (const loss of losses) restore([loss]);
   const annotations = Object.fromEntries(
     entries.filter(([key]) => !key.startsWith(prefixOf(to)) && !key.startsWith(prefixOf(from))),
@@ -155,11 +160,13 @@ function step(
   return { ...result, metadata: hasAnnotations ? { ...metadata, annotations } : metadata };
 }
 
+class UnknownVersion extends Error {}
+
 /** @param versions newest first */
 function convertObject(versions: readonly Version[], object: Resource, to: string): Resource {
   const [start, end] = [object.apiVersion!, to].map((apiVersion) => {
     const index = versions.findIndex(({ name }) => name === parseApiVersion(apiVersion).version);
-    if (index < 0) throw new Error(`this operator does not know ${apiVersion}`);
+    if (index < 0) throw new UnknownVersion(`this operator does not know ${apiVersion}`);
     return index;
   }) as [number, number];
   let result = object;
@@ -174,12 +181,25 @@ function convertObject(versions: readonly Version[], object: Resource, to: strin
   return result;
 }
 
+/** @throws Error that names the object, the cause and the remedy */
+export function convertedTo(of: Collection, object: KubeObject, apiVersion: string): KubeObject {
+  try {
+    return convertObject(versionsOf(of), object, apiVersion);
+  } catch (cause) {
+    const reason =
+      cause instanceof UnknownVersion
+        ? `${cause.message}: deploy an image that has every version of the CRD`
+        : `${cause}; deploy an image whose up and down accept this object`;
+    throw new Error(`cannot convert ${keyOf(object)} to ${apiVersion}: ${reason}`, { cause });
+  }
+}
+
 interface ConversionReview {
   request: { uid: string; desiredAPIVersion: string; objects: Resource[] };
 }
 
 export const conversionWebhook =
-  (of: Collection): Webhook =>
+  (of: Collection, onFailure: (object: KubeObject, error: Error) => void): Webhook =>
   async (review) => {
     const { uid, desiredAPIVersion, objects } = (review as ConversionReview).request;
     const answer = (response: object): object => ({
@@ -190,9 +210,10 @@ export const conversionWebhook =
     const convertedObjects: Resource[] = [];
     for (const object of objects) {
       try {
-        convertedObjects.push(convertObject(versionsOf(of), object, desiredAPIVersion));
+        convertedObjects.push(convertedTo(of, object, desiredAPIVersion));
       } catch (error) {
-        const message = `cannot convert ${keyOf(object)} to ${desiredAPIVersion}: ${error}`;
+        onFailure(object, error as Error);
+        const { message } = error as Error;
         return answer({ result: { status: "Failure", message } });
       }
     }

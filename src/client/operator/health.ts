@@ -18,6 +18,8 @@ export interface OperatorHealth {
   problem(): string | undefined;
   /** Why its webhooks cannot be called, if it has any. */
   readonly webhookProblem: (() => string | undefined) | undefined;
+  /** Why it must not replace the running pods. */
+  rolloutProblem(): string | undefined;
   /** For how many milliseconds each running reconcile has run. Undefined unless it leads. */
   ages(): number[] | undefined;
 }
@@ -54,7 +56,9 @@ class HealthServer {
     // Only a ready pod gets webhook calls, and whatever else could be checked may depend on them.
     const ofWebhooks = operators.flatMap(({ webhookProblem }) => webhookProblem ?? []);
     const checks = ofWebhooks.length > 0 ? ofWebhooks : operators.map(({ problem }) => problem);
-    const problems = checks.flatMap((check) => check() ?? []);
+    const problems = [...operators.map(({ rolloutProblem }) => rolloutProblem), ...checks].flatMap(
+      (check) => check() ?? [],
+    );
     return problems.length > 0 ? [503, `${problems.join("\n")}\n`] : [200, "ok\n"];
   }
 

@@ -182,13 +182,22 @@ const configurationOf = (
     .map((operator) => webhookOf(operator, hook, settings)),
 });
 
-/** During a rollout, the Service selects only the replicas that have the new webhooks. */
+/**
+ * A label for each webhook and version. During a rollout, the Service thus selects the old replicas
+ * only if they serve all that the new ones do.
+ */
 function podLabelsOf(operators: Operators, { name }: Settings): Record<string, string> {
-  const served = operators.map((operator) => [
-    hooksOf(operator).map((hook) => pathOf(operator, hook)),
-    versionsOf(operator.of).map((version) => version.name),
+  const served = operators.flatMap((operator) => [
+    ...hooksOf(operator).map((hook) => pathOf(operator, hook)),
+    ...versionsOf(operator.of).map(
+      (version) => `${qualifiedResource(operator.of)}/${version.name}`,
+    ),
   ]);
-  return { app: name, "operator.kubun.dev/api": fnv32a(JSON.stringify(served)).toString(16) };
+  const labels = served.map((each) => [
+    `operator.kubun.dev/${fnv32a(each).toString(16)}`,
+    "served",
+  ]);
+  return { app: name, ...Object.fromEntries(labels) };
 }
 
 const serviceOf = (operators: Operators, settings: Settings): Service => ({

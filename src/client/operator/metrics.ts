@@ -45,6 +45,10 @@ export class OperatorMetrics {
     "The duration of webhook calls.",
     decades,
   );
+  readonly #conversionFailures = this.set.counter(
+    "operator_conversion_failures_total",
+    "Conversion requests that failed.",
+  );
   readonly #adds = this.set.counter("workqueue_adds_total", "Objects that were queued.");
   readonly #retries = this.set.counter("workqueue_retries_total", "Retries that were queued.");
   readonly #depth = this.set.gauge("workqueue_depth", "Objects that wait for a worker.");
@@ -108,6 +112,9 @@ export class OperatorMetrics {
     try {
       const response = await this.#latency.time({ webhook }, answer);
       code = "200";
+      // A failed conversion is an answer too, so the status code does not show it.
+      const { result } = (response as { response: { result?: { status: string } } }).response;
+      if (result) this.#conversionFailures.inc(result.status === "Failure" ? 1 : 0, { webhook });
       return response;
     } finally {
       this.#inFlight.inc(-1, { webhook });

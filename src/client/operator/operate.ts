@@ -1,6 +1,7 @@
 // A small controller-runtime: health, webhooks, leader election, and a controller while it leads.
 // Its parts load on demand, because most pages that import the client run no operator.
 import type { KubeObject } from "../../api/object.ts";
+import { unlessAborted } from "../../platform/time/wait.ts";
 import { checkSignal } from "../check-arguments.ts";
 import { type Client, checkClient } from "../client.ts";
 import { qualifiedResource } from "../failed-requests.ts";
@@ -62,6 +63,10 @@ export async function operate<T extends KubeObject>(
     import("./controller.ts"),
     import("./shared-election.ts"),
   ]);
+  using rollout =
+    installation && healthAddress !== undefined
+      ? new (await import("./rollout-check.ts")).RolloutCheck(client, installation, operator, stop)
+      : undefined;
   let controller: InstanceType<typeof Controller<T>> | undefined;
   const health: OperatorHealth = {
     name: client.name,
@@ -70,6 +75,7 @@ export async function operate<T extends KubeObject>(
     ownMetrics: operator.metrics,
     problem: () => (controller ? controller.problem : electionProblem(client)),
     webhookProblem: server?.problem,
+    rolloutProblem: () => rollout?.problem,
     ages: () => controller?.ages,
   };
   using served =
@@ -77,6 +83,8 @@ export async function operate<T extends KubeObject>(
       ? undefined
       : await (await import("./health.ts")).serveHealth(healthAddress, health);
   metrics = served?.metrics;
+  // A pod that is held back must not take the Lease from those that work.
+  if (rollout) await unlessAborted(rollout.done, stop).catch(() => undefined);
   if (stop.aborted) return;
 
   await environment.track(

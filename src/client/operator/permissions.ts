@@ -6,6 +6,7 @@ import { isForbidden } from "../../api/status.ts";
 import { versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
 import { builtin, coreEvents, leases, secrets } from "../resources.ts";
+import { kindOfHook } from "./callers.ts";
 import type { Operator, Permission } from "./definition.ts";
 import { clusterNameOf, hooksOf, type Identity, serviceNameOf } from "./layout.ts";
 
@@ -45,7 +46,7 @@ function permissionsOfWebhooks(
   const verbs = ["list", "watch", "patch"];
   const names = [clusterNameOf(identity)];
   const crd = {
-    of: builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"),
+    of: builtin(kindOfHook.convert),
     names: [qualifiedResource(operator.of)],
   };
   const isVersioned = versionsOf(operator.of).length > 1;
@@ -57,17 +58,36 @@ function permissionsOfWebhooks(
       namespace: identity.namespace,
     },
     hooks.includes("default") && {
-      of: builtin("admissionregistration.k8s.io/v1/MutatingWebhookConfiguration"),
+      of: builtin(kindOfHook.default),
       verbs,
       names,
     },
     hooks.includes("validate") && {
-      of: builtin("admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration"),
+      of: builtin(kindOfHook.validate),
       verbs,
       names,
     },
     isVersioned && { ...crd, verbs },
     isVersioned && !operator.namespace && { ...crd, subresource: "status", verbs: ["patch"] },
+  ];
+  return all.filter((each) => each !== false);
+}
+
+/** What a new pod reads to tell whether it fits, even if its image has lost its webhooks. */
+function permissionsOfRollout(operator: Operator<KubeObject>, identity: Identity): Permission[] {
+  const { length } = versionsOf(operator.of);
+  if (length === 0 && hooksOf(operator).length === 0) return [];
+  const verbs = ["get"];
+  const { name, namespace } = identity;
+  const all: (Permission | false)[] = [
+    { of: builtin(kindOfHook.default), verbs, names: [clusterNameOf(identity)] },
+    { of: builtin(kindOfHook.validate), verbs, names: [clusterNameOf(identity)] },
+    length > 0 && {
+      of: builtin(kindOfHook.convert),
+      verbs,
+      names: [qualifiedResource(operator.of)],
+    },
+    length > 1 && { of: builtin("apps/v1/Deployment"), verbs, names: [name], namespace },
   ];
   return all.filter((each) => each !== false);
 }
@@ -81,6 +101,7 @@ export function rulesByNamespace(
   const permissions: Permission[] = [
     ...operators.flatMap(permissionsOfController),
     ...operators.flatMap((each) => permissionsOfWebhooks(each, identity, hasMountedCertificate)),
+    ...operators.flatMap((each) => permissionsOfRollout(each, identity)),
     // RBAC cannot restrict a create to a name.
     { of: leases, verbs: ["create"], namespace: identity.namespace },
     { of: leases, verbs: ["get", "update"], names: [identity.name], namespace: identity.namespace },

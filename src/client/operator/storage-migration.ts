@@ -12,6 +12,7 @@ import { qualifiedResource } from "../failed-requests.ts";
 import { Informer } from "../informer.ts";
 import { builtin, type Collection } from "../resources.ts";
 import { type Outcome, WorkQueue } from "../workqueue.ts";
+import { forgottenFieldsOf } from "./forgotten-fields.ts";
 
 /**
  * Milliseconds in which every API server has seen a changed CRD. One that has not would write the
@@ -45,8 +46,12 @@ async function rewriteAll(
   let next: string | undefined;
   do {
     const { items, metadata } = await transport.list(target, { limit: PAGE_SIZE, continue: next });
-    for (const { name = "", namespace } of items.map((item) => item.metadata))
-      objects.push({ name, namespace });
+    for (const item of items) {
+      // While the old version stays in storedVersions, it cannot be retired.
+      const forgotten = forgottenFieldsOf(of, item);
+      if (forgotten) throw new Error(forgotten);
+      objects.push({ name: item.metadata.name!, namespace: item.metadata.namespace });
+    }
     next = metadata.continue;
   } while (next && !signal.aborted);
   for (const object of objects) {
@@ -89,7 +94,11 @@ export async function migrateStorage(
     log.info("Migrated every object to the storage version", { resource: name, version: storage });
   }
 
-  const queue = new WorkQueue("storage-migration", migrate, { clock, log });
+  const queue = new WorkQueue("storage-migration", migrate, {
+    clock,
+    log,
+    activity: "Storage migration",
+  });
   informer.on({ add: () => queue.add(name), update: () => queue.add(name) });
   informer.start();
   queue.start();

@@ -3,7 +3,9 @@ import type { KubeObject } from "../../api/object.ts";
 import { environmentVariable } from "../../platform/process-info.ts";
 import { warnOnce } from "../check-arguments.ts";
 import type { Client } from "../client.ts";
+import { versionsOf } from "../custom-resource.ts";
 import type { Installation, Webhook } from "../installation.ts";
+import type { ConversionFailures } from "./conversion-failures.ts";
 import { isPlain, type Operator } from "./definition.ts";
 import { hooksOf, INSTALLATION_VARIABLE, MOUNTED_VARIABLE, pathOf } from "./layout.ts";
 
@@ -47,21 +49,34 @@ export function addWebhooks(
       );
     return undefined;
   }
+  let failures: ConversionFailures | undefined;
+  const conversion = async (): Promise<Webhook> => {
+    const [{ conversionWebhook }, { ConversionFailures }] = await Promise.all([
+      import("./conversion.ts"),
+      import("./conversion-failures.ts"),
+    ]);
+    return conversionWebhook(operator.of, (object, error) => {
+      failures ??= new ConversionFailures(client);
+      failures.report(object, error);
+    });
+  };
+  const versions = versionsOf(operator.of).map(({ name }) => name);
   const added = hooks.map((hook) => {
     const path = pathOf(operator, hook);
     const answer: Webhook = async (review) => {
       const webhook =
         hook === "convert"
-          ? (await import("./conversion.ts")).conversionWebhook(operator.of)
+          ? await conversion()
           : (await import("./admission.ts")).admissionWebhook(client, operator, hook);
       return await measure(path, () => webhook(review));
     };
-    return { path, answer };
+    return { path, versions, answer };
   });
   for (const webhook of added) installation.webhooks.add(webhook);
   return {
     [Symbol.dispose]() {
       for (const webhook of added) installation.webhooks.delete(webhook);
+      void failures?.stop();
     },
   };
 }
