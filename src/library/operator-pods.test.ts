@@ -152,7 +152,7 @@ test("a reconcile that meets a webhook without pods is logged without a stack", 
   await cluster.apply(v1.crd);
   await cluster.in(v1).create({ metadata: { name: "a" }, spec: {} });
   const guard = { of: builtin("v1/ConfigMap"), validate() {}, async reconcile() {} };
-  await cluster.install(manifestsOf({ ...guard, validate: undefined }, options));
+  await cluster.in("v1/Namespace").create({ metadata: { name: "ops" } });
   await cluster.apply(manifestsOf(guard, options));
   let log = "";
   using _log = { [Symbol.dispose]: setLogWriter((line) => (log += line)) };
