@@ -138,7 +138,7 @@ test("an earlier guide's operator runs in 128 MiB beside 100 MB of Secrets, with
 
 test("the teams operator converts and defaults in its pod", async () => {
   await deploy("teams");
-  const stdin = "{apiVersion: example.com/v1, kind: Team, metadata: {name: red}}";
+  const stdin = "apiVersion: example.com/v1\nkind: Team\nmetadata: {name: red}";
   // The webhooks get their endpoint a moment after the pod is Ready.
   await eventually(() => cluster.kubectl(["apply", "-f", "-"], { stdin }));
   await until(
