@@ -23,6 +23,7 @@ const labOn = (host: TestHost, name = "dev", port = 80): IngressLab =>
 async function checkAll(lab: IngressLab): Promise<void> {
   await lab.deploy();
   await lab.checkPolicies();
+  await lab.checkCutConnection();
   await lab.checkOutlastsControlPlane();
   await lab.kubun("down --grace-period 0");
 }
