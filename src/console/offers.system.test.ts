@@ -2,7 +2,7 @@
 // no controllers, so the tests write each status.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
-import { type BrowserPage, openPage } from "../testing/browser.ts";
+import { type BrowserPage, openPage, phone } from "../testing/browser.ts";
 import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
 import { eventually } from "../testing/until.ts";
@@ -125,6 +125,33 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await userOf(admin).navigate("#/pods/default/fake/terminal");
     await admin.waitForText("A terminal needs a pod on a real node.");
     await eventually(async () => expect(await offered(admin, ".actions")).toEqual(["Delete"]));
+  });
+
+  test("on a phone, a tap on a disabled button says why it is disabled", async () => {
+    const storageState = await viewer.context().storageState();
+    const url = new URL("#/pods/default/web", viewer.url()).href;
+    await using window = await viewer.openWindow(url, { storageState, ...phone });
+    await window.locator("button[title]", { hasText: "Delete" }).tap({ force: true });
+    await window.waitForText("You may not delete pods in default.");
+  });
+
+  test("a Service without pods is broken if it has a node port", async () => {
+    for (const type of ["NodePort", "ClusterIP"])
+      await s.call("POST", "/api/v1/namespaces/default/services", {
+        metadata: { name: type.toLowerCase() },
+        spec: { type, selector: { app: "typo" }, ports: [{ port: 80 }] },
+      });
+    await userOf(admin).navigate("#/applications?namespace=default");
+    await admin.waitForText("Broken: Service nodeport has no ready endpoints");
+    await admin.waitForText("Warning: Service clusterip has no ready endpoints");
+  });
+
+  test("the warning that a kind is deprecated stays with that kind", async () => {
+    await userOf(admin).navigate("#/endpoints");
+    await admin.waitForText("Endpoints is deprecated");
+    await userOf(admin).navigate("#/pods");
+    await admin.getByLabel("Actions for web").waitFor();
+    expect(await admin.innerText(".dock")).not.toContain("deprecated");
   });
 
   test("the list tells a restart of the node from a container's own exit", async () => {

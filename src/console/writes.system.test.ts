@@ -274,21 +274,30 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     const path = await openDeployment("rolled");
     const { metadata, spec } = await read(path);
     const owner = { apiVersion: "apps/v1", kind: "Deployment", name: "rolled", controller: true };
-    for (const revision of ["1", "2"])
-      await create(`${APPS}/replicasets`, {
+    const addRevision = (revision: number, image: string) =>
+      create(`${APPS}/replicasets`, {
         metadata: {
           name: `rolled-${revision}`,
           labels: { app: "rolled" },
-          annotations: { "deployment.kubernetes.io/revision": revision },
+          annotations: { "deployment.kubernetes.io/revision": String(revision) },
           ownerReferences: [{ ...owner, uid: metadata.uid }],
         },
-        spec: { ...specOf("rolled", `app:${Number(revision) - 1}`), selector: spec.selector },
+        spec: { ...specOf("rolled", image), selector: spec.selector },
       });
+    await addRevision(1, "app:0");
+    await addRevision(2, "app:1");
     await user.click("Roll back");
     await shows("-   - image: app:1\n+   - image: app:0");
     await patch(path, { spec: specOf("rolled", "app:7") });
+    for (let revision = 3; revision <= 12; revision++) await addRevision(revision, "app:7");
+    await shows("The current revision is 12.");
     await user.click("Roll back");
     await shows("spec.template changed on the server");
+    await page.evaluate("document.querySelector('dialog').scrollTo(0, 0)");
+    const bottomOf = (selector: string) =>
+      page.locator(selector).evaluate((element) => element.getBoundingClientRect().bottom);
+    for (const part of ["[role=alert]", "[type=submit]"])
+      expect(await bottomOf(`dialog ${part}`)).toBeLessThan(await bottomOf("dialog"));
     await shows("-   - image: app:7\n+   - image: app:0");
     expect((await read(path)).spec.template).toMatchObject(templateOf("rolled", "app:7"));
     await user.click("Roll back");
@@ -321,6 +330,106 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       ]);
     },
   );
+
+  /** Holds the third write, until the returned function is called. */
+  const holdThirdWrite = async () => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    let count = 0;
+    await page.route(/configmaps\/(?!.*dryRun)/, async (route) => {
+      if (++count === 3) await promise;
+      await route.continue();
+    });
+    return () => {
+      resolve();
+      return page.unrouteAll({ behavior: "wait" });
+    };
+  };
+  const fiveMaps = (prefix: string) => [1, 2, 3, 4, 5].map((i) => `${prefix}-${i}`);
+  const textOf = (names: string[]) =>
+    names
+      .map((name) => `{apiVersion: v1, kind: ConfigMap, metadata: {name: ${name}}}`)
+      .join("\n---\n");
+  const existing = (names: string[]) => Promise.all(names.map((name) => exists(`${MAPS}/${name}`)));
+
+  test.each(["Stop", "Overview"])(
+    "Apply shows its progress, and what it stored before %s",
+    async (button) => {
+      const names = fiveMaps(button.toLowerCase());
+      await user.navigate("#/configmaps?new=");
+      await user.edit(textOf(names));
+      const release = await holdThirdWrite();
+      await user.click("Apply");
+      await shows("Sending 3 of 5");
+      expect(await page.getByRole("button", { name: "Discard" }).isDisabled()).toBe(true);
+      await user.click(button);
+      if (button === "Overview") await page.locator(".cm-editor").waitFor({ state: "detached" });
+      await release();
+      await shows("Stopped. Stored 3 of 5 objects.");
+      expect(await existing(names)).toEqual([true, true, true, false, false]);
+      await user.navigate("#/configmaps?new=");
+      await user.click("Discard");
+    },
+  );
+
+  test("a lost server stops Apply, and no line is blamed", async () => {
+    const names = fiveMaps("lost");
+    await user.navigate("#/configmaps?new=");
+    await user.edit(textOf(names));
+    await page.route(/lost-2(?!.*dryRun)/, (route) => route.abort());
+    await user.click("Apply");
+    await shows("The change may or may not be stored. Stored 1 of 5 objects.");
+    await page.unrouteAll();
+    expect(await page.locator(".cm-problem, .problems").count()).toBe(0);
+    expect(await existing(names)).toEqual([true, false, false, false, false]);
+    await user.click("Discard");
+  });
+
+  test("a bulk delete shows its progress, and what it deleted before Cancel", async () => {
+    const names = fiveMaps("bulk");
+    for (const name of names) await create(MAPS, { metadata: { name } });
+    await user.navigate("#/configmaps?filter=bulk-");
+    await shows("bulk-5");
+    await user.click(page.getByLabel("Select all"));
+    const release = await holdThirdWrite();
+    await user.click("Delete");
+    await user.click(page.locator("dialog [type=submit]"));
+    await shows("Deleting 3 of 5 ConfigMaps");
+    await user.click("Cancel");
+    await page.locator("dialog").waitFor({ state: "detached" });
+    await release();
+    await shows("Stopped. The deletion of 3 of 5 ConfigMaps was already accepted.");
+    expect(await existing(names)).toEqual([false, false, false, true, true]);
+    await user.click("Clear selection");
+  });
+
+  test("an edit that adds a variable keeps the one that someone else adds", async () => {
+    const path = await openDeployment("env", "yaml");
+    const withEnv = (name: string) => ({
+      containers: [{ ...containers[0], env: [{ name, value: "1" }] }],
+    });
+    const object = await read(path);
+    Object.assign(object.spec.template.spec.containers[0], withEnv("MINE").containers[0]);
+    await user.edit(JSON.stringify(object));
+    await patch(path, { spec: { template: { spec: withEnv("OTHER") } } });
+    await review();
+    await user.click("Apply");
+    await shows("Applied.");
+    expect((await read(path)).spec.template.spec.containers[0].env).toMatchObject([
+      { name: "OTHER" },
+      { name: "MINE" },
+    ]);
+  });
+
+  test("a changed name is refused at its line", async () => {
+    await create(MAPS, { metadata: { name: "named" } });
+    await user.navigate("#/configmaps/default/named/yaml");
+    await shows("name: named");
+    const line = await setValue("name", "renamed");
+    await user.click("Review changes");
+    await shows(`Line ${line}: the name of the object`);
+    expect(await exists(`${MAPS}/renamed`)).toBe(false);
+    await user.click("Discard");
+  });
 
   test("the menu of columns closes on a click elsewhere", async () => {
     await user.navigate("#/configmaps");

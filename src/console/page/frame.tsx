@@ -3,6 +3,7 @@
 import type { ComponentChildren, FunctionComponent } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { AccessContext, readableNamespace, useReviewedAccess } from "./client/access.ts";
+import { dropReadWarnings } from "./client/api.ts";
 import { cluster } from "./client/cluster.ts";
 import { useKinds } from "./client/discover.ts";
 import { Dock } from "./dock.tsx";
@@ -16,6 +17,7 @@ import { keepFocus } from "./ui/focus.ts";
 import { Icon } from "./ui/icons.tsx";
 import { useKeys } from "./ui/keys.ts";
 import { lazy } from "./ui/lazy.tsx";
+import { toast } from "./ui/open-work.ts";
 import {
   linkTo,
   listLink,
@@ -131,6 +133,12 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
   return <TableView kind={kind} query={route.query} />;
 }
 
+/** A finger cannot hover, so a tap shows why a button is disabled. Such a button gets no click. */
+function explainDisabled({ pointerType, target }: PointerEvent): void {
+  const text = (target as Element).closest<HTMLElement>("button:disabled")?.title;
+  if (text && pointerType !== "mouse") toast.set({ text });
+}
+
 /** @param children the controls at the end of the header */
 export function Frame({
   extraView,
@@ -159,6 +167,7 @@ export function Frame({
     if (!isMenuOpen && document.activeElement?.closest("#sidebar")) main.current!.focus();
   }, [isMenuOpen]);
   useLayoutEffect(() => main.current!.scrollTo(0, 0), [viewKey]);
+  useLayoutEffect(dropReadWarnings, [route.kind]);
   useEffect(() => keepFocus(main.current!), []);
 
   useKeys((key) => {
@@ -179,7 +188,7 @@ export function Frame({
   return (
     <NamespaceContext.Provider value={namespace}>
       <AccessContext.Provider value={access}>
-        <div class={isMenuOpen ? "frame menu-open" : "frame"}>
+        <div class={isMenuOpen ? "frame menu-open" : "frame"} onPointerUp={explainDisabled}>
           <a class="skip" href="#main" onClick={skip}>
             Skip to the content
           </a>

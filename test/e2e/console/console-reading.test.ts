@@ -168,6 +168,10 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
     await kubectl("delete rolebinding ann");
     expect(await kubectl("get configmap doomed --ignore-not-found")).toBe("");
     await user.navigate("#/history?kind=configmaps");
+    await page.waitForText("All kinds");
+    expect(
+      (await texts("[name=kind] option")).filter((kind) => /^(Event|Lease)\b/.test(kind)),
+    ).toEqual([]);
     await eventually(async () =>
       expect((await texts(".entry"))[0]).toMatch(
         /deleted.*doomedby system:serviceaccount:default:anncompleted by system:/,
@@ -251,6 +255,11 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
     expect(await texts(".notice, [role=alert]", window)).toEqual([]);
     await ann.navigate("#/secrets?namespace=team");
     await window.waitForText("You may not list secrets in team.");
+    await ann.navigate("#/?namespace=kube-system");
+    await ann.navigate("#/history");
+    await window.waitForText("You may not list anything in kube-system");
+    await ann.navigate("#/secrets/team/db/history");
+    await window.waitForText("No changes that you may read.");
   });
 
   test("on a phone, the namespace is legible, Show reveals the cause, and the focus stays", async () => {

@@ -6,6 +6,7 @@ import type { ApiError } from "../client/api.ts";
 import { pendingChanges } from "../client/outcome.ts";
 import { write } from "../client/write.ts";
 import { type Kind, pathOf, titleOf } from "../model/kind.ts";
+import { toast } from "../ui/open-work.ts";
 import type { ActionProps } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
@@ -40,16 +41,22 @@ const remove = (kind: Kind, { namespace, name, uid }: Target): Promise<KubeObjec
 
 /**
  * Returns a sentence for each object that still exists. Closing the dialog cancels the remaining
- * deletions. Throws an Error that names each object whose deletion was refused.
+ * deletions, and says how far they got. Throws an Error that names each object whose deletion was refused.
  */
 async function removeAll(
   kind: Kind,
   targets: readonly Target[],
   signal: AbortSignal,
+  onProgress: (count: number) => void,
 ): Promise<string[]> {
   const [terminating, failures]: [KubeObject[], string[]] = [[], []];
-  for (const target of targets) {
-    signal.throwIfAborted();
+  for (const [i, target] of targets.entries()) {
+    if (signal.aborted) {
+      const count = `${i - failures.length} of ${targets.length} ${titleOf(kind)}`;
+      toast.set({ text: `Stopped. The deletion of ${count} was already accepted.` });
+      throw signal.reason;
+    }
+    onProgress(i + 1);
     await remove(kind, target).then(
       (response) => response.metadata?.deletionTimestamp && terminating.push(response),
       ({ code, message }: ApiError) => code === 404 || failures.push(`${target.name}: ${message}`),
@@ -69,12 +76,13 @@ export function DeleteAll({
   // Snapshot the targets when the dialog opens, so that live updates of the list cannot change what
   // is deleted.
   const [targets] = useState(initialTargets);
+  const [count, setCount] = useState(0);
   const { namespace, name } = targets[0]!;
   const isOneNamespace = targets.every((target) => target.namespace === namespace);
   const object = { metadata: { name, ...(isOneNamespace && { namespace }) } };
   const subject = targets.length > 1 ? `${targets.length} ${titleOf(kind)}` : undefined;
   const run = async (signal: AbortSignal) => {
-    const pending = await removeAll(kind, targets, signal);
+    const pending = await removeAll(kind, targets, signal, setCount);
     if (pending.length === 0) return `Deleted ${subject ?? name}.`;
     const what = subject ? `${pending.length} of ${subject}` : name;
     return `Still deleting ${what}. ${[...new Set(pending)].join(" ")}`;
@@ -84,6 +92,7 @@ export function DeleteAll({
       action={{ verb: "Delete", kind, object, close }}
       subject={subject}
       isDestructive
+      progress={subject && `Deleting ${count} of ${subject} …`}
       run={run}
     >
       {subject && (

@@ -5,6 +5,7 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { cluster } from "../client/cluster.ts";
+import { toast } from "../ui/open-work.ts";
 import { Alert } from "../ui/parts.tsx";
 import type { ActionProps } from "./action.ts";
 
@@ -18,6 +19,8 @@ interface Props {
   run(signal: AbortSignal): Promise<string>;
   isSubmitDisabled?: boolean;
   isDestructive?: boolean;
+  /** Shown while the action runs. */
+  progress?: string | undefined;
   children: ComponentChildren;
 }
 
@@ -27,6 +30,7 @@ export function Confirm({
   run,
   isSubmitDisabled,
   isDestructive,
+  progress,
   children,
 }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
@@ -43,8 +47,10 @@ export function Confirm({
     setRunning(true);
     try {
       const message = await run(controller.signal);
+      // Cancel came too late to stop the change.
+      if (controller.signal.aborted) toast.set({ text: message });
       // Closing the dialog returns the focus to the button that opened it.
-      dialog.current?.close(message);
+      else dialog.current!.close(message);
     } catch (error) {
       setProblem(error as Error);
       setRunning(false);
@@ -66,18 +72,21 @@ export function Confirm({
           {object.metadata.namespace && `, namespace ${object.metadata.namespace}`}
         </p>
         {children}
-        <Alert of={problem} />
-        <div class="buttons">
-          <button type="button" onClick={() => dialog.current!.close()}>
-            Cancel
-          </button>
-          <button
-            type="submit"
-            class={isDestructive ? "danger" : "main"}
-            disabled={isRunning || isSubmitDisabled}
-          >
-            {verb}
-          </button>
+        <div class="verdict">
+          {progress && isRunning && <p role="status">{progress}</p>}
+          <Alert of={problem} />
+          <div class="buttons">
+            <button type="button" onClick={() => dialog.current!.close()}>
+              Cancel
+            </button>
+            <button
+              type="submit"
+              class={isDestructive ? "danger" : "main"}
+              disabled={isRunning || isSubmitDisabled}
+            >
+              {verb}
+            </button>
+          </div>
         </div>
       </form>
     </dialog>

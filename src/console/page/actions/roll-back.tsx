@@ -1,7 +1,7 @@
 /** @jsxImportSource preact */
 // `kubectl rollout undo`. Import it lazily, as it needs the YAML library.
 
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
 import type * as apps from "../../../api/gen/apps/v1.ts";
 import { useRevisions } from "../client/workloads.ts";
@@ -16,11 +16,12 @@ const replacedFields = ["spec.template", "metadata.annotations"];
 export function RollBack(action: ActionProps) {
   const { value, problem } = useRevisions(action.kind, action.object);
   const earlier = value?.slice(1) ?? [];
-  const [selectedNumber, setSelectedNumber] = useState<number>();
-  const revision =
-    selectedNumber === undefined
-      ? earlier[0]
-      : earlier.find(({ number }) => number === selectedNumber);
+  // The first suggestion is kept as the choice, so that a new revision cannot move it. A record's
+  // UID stays, also when a rollback gives it another number.
+  const [selected, setSelected] = useState<string>();
+  const suggested = earlier[0]?.record.metadata.uid;
+  useLayoutEffect(() => setSelected((before) => before ?? suggested), [suggested]);
+  const revision = earlier.find(({ record }) => record.metadata.uid === selected);
   const { template } = (action.object as apps.Deployment).spec;
   const run = () =>
     patchObject(
@@ -42,7 +43,7 @@ export function RollBack(action: ActionProps) {
                 type="radio"
                 name="revision"
                 checked={number === revision?.number}
-                onChange={() => setSelectedNumber(number)}
+                onChange={() => setSelected(record.metadata.uid)}
               />
               <span>
                 Revision {number} <small>{timeAgo(record.metadata.creationTimestamp)}</small>

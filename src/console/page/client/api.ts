@@ -113,6 +113,10 @@ function collectWarnings({ headers }: Response, method: string): void {
   }
 }
 
+/** A warning about a read, such as that its kind is deprecated, does not apply to other views. */
+export const dropReadWarnings = (): void =>
+  warnings.set(warnings.value.filter((text) => !seenGetWarnings.has(text)));
+
 /** Throws an ApiError for an error response, or if the server is unreachable. */
 export async function request(
   path: string,

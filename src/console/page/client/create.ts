@@ -1,6 +1,7 @@
 // `kubectl create -f` and `kubectl apply --server-side` for a text with any number of objects.
 // Import it lazily, as it needs the YAML parser.
 import type { KubeObject } from "../../../api/object.ts";
+import { plural } from "../../../platform/plural.ts";
 import { type Kind, kindOf, pathOf } from "../model/kind.ts";
 import { type Manifest, type Problem, parseManifests, problemsOf } from "../model/manifests.ts";
 import { pendingOf } from "../model/pending.ts";
@@ -23,6 +24,8 @@ export interface CreateResult {
   problems: readonly Problem[];
   /** The objects that a dry run could not check, because they need an earlier one to exist. */
   unchecked: readonly string[];
+  /** Why not all objects were sent, if that is no fault of the text. */
+  interruption?: string;
 }
 
 /** As with `kubectl apply`, the text wins over what others have set. */
@@ -36,6 +39,8 @@ const discoveryDelays = [100, 400, 1000, 3000];
  * depends on an earlier manifest, such as its Namespace, that has not been created yet.
  */
 const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes(code);
+
+const isOutage = ({ code }: ApiError): boolean => [0, 502, 503, 504].includes(code);
 
 async function send(
   manifest: Manifest,
@@ -101,6 +106,9 @@ export interface CreateOptions {
   dryRun: boolean;
   /** What an attempt that partly failed has created. That these exist already is no error. */
   earlier: readonly CreatedObject[];
+  /** Stops before the next object. The one that is under way is awaited, to know its result. */
+  signal: AbortSignal;
+  onProgress(text: string): void;
 }
 
 /**
@@ -126,19 +134,45 @@ export async function createAll(text: string, options: CreateOptions): Promise<C
     const [, missing] = /([^\s"]+)"? (?:not|was) found/.exec(error.message) ?? [];
     return before.some(({ name }) => name === missing);
   };
-  for (const manifest of manifests)
-    await send(manifest, { ...options, kinds, dryRun: true }).catch((error: ApiError) => {
-      if (mayDepend(manifest, error)) unchecked.push(`${manifest.kind} ${manifest.name}`);
-      else problems.push(...problemsOf(manifest, error));
-    });
-  if (options.dryRun || problems.length > 0) return { created, problems, unchecked };
-  for (const manifest of manifests) {
-    try {
+  /** Returns why it has stopped early, if it has. */
+  const forEach = async (
+    activity: string,
+    act: (manifest: Manifest) => Promise<unknown>,
+    onRefusal: (manifest: Manifest, error: ApiError) => void,
+  ): Promise<string | undefined> => {
+    for (const [i, manifest] of manifests.entries()) {
+      if (options.signal.aborted) return "Stopped.";
+      options.onProgress(`${activity} ${i + 1} of ${manifests.length} …`);
+      try {
+        await act(manifest);
+      } catch (error) {
+        if (isOutage(error as ApiError))
+          return `Stopped at ${manifest.kind} ${manifest.name}: ${(error as Error).message.replace(/\.?$/, ".")}`;
+        onRefusal(manifest, error as ApiError);
+      }
+    }
+    return undefined;
+  };
+  const refuse = (manifest: Manifest, error: ApiError) =>
+    problems.push(...problemsOf(manifest, error));
+  let stop = await forEach(
+    "Checking",
+    (manifest) => send(manifest, { ...options, kinds, dryRun: true }),
+    (manifest, error) =>
+      mayDepend(manifest, error)
+        ? unchecked.push(`${manifest.kind} ${manifest.name}`)
+        : refuse(manifest, error),
+  );
+  if (!stop && (options.dryRun || problems.length > 0)) return { created, problems, unchecked };
+  stop ??= await forEach(
+    "Sending",
+    async (manifest) => {
       kinds = await waitForKind(kinds, manifest);
       created.push(await send(manifest, { ...options, kinds }));
-    } catch (error) {
-      problems.push(...problemsOf(manifest, error as ApiError));
-    }
-  }
-  return { created, problems, unchecked: [] };
+    },
+    refuse,
+  );
+  const interruption =
+    stop && `${stop} Stored ${created.length} of ${plural(manifests.length, "object")}.`;
+  return { created, problems, unchecked: [], interruption };
 }

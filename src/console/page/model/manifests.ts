@@ -107,5 +107,7 @@ export function problemsOf({ lineOf }: Manifest, { message, causes = [] }: Failu
     return strict.map(([text, path]) => ({ line: lineOf(path!), message: text }));
   const line = /yaml:.*?line (\d+)/s.exec(message)?.[1];
   const mistyped = /into Go struct field \w*\.(\S+) of type/.exec(message)?.[1];
-  return [{ line: line ? Number(line) : lineOf(mistyped ?? "kind"), message }];
+  const renamed = /^the (name|namespace) of the .*does not match/.exec(message)?.[1];
+  const field = renamed ? `metadata.${renamed}` : (mistyped ?? "kind");
+  return [{ line: line ? Number(line) : lineOf(field), message }];
 }

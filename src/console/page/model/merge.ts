@@ -7,9 +7,32 @@ const namesOf = (list: unknown): unknown[] | undefined =>
     ? list.map(({ name }) => name)
     : undefined;
 
+/** The fields that identify the items of lists, such as variables, mounts and ports. */
+const itemKeys = ["name", "mountPath", "containerPort", "port"];
+
+/** Indexes each list by the first field that tells the items apart in all of them. */
+function byKey(lists: readonly unknown[]): Map<unknown, unknown>[] | undefined {
+  if (!lists.every(Array.isArray)) return undefined;
+  return itemKeys
+    .map((key) => lists.map((list) => new Map(list.map((item) => [item?.[key], item]))))
+    .find((maps) => maps.every((map, i) => map.size === lists[i]!.length && !map.has(undefined)));
+}
+
+/** The keys of `ours`, with those that only `other` has, each after its predecessor there. */
+function mergedOrder(ours: readonly unknown[], other: readonly unknown[]): unknown[] {
+  const known = new Set(ours);
+  let anchor: unknown;
+  const after = Map.groupBy(other, (key) => (anchor = known.has(key) ? key : anchor));
+  return [...(after.get(undefined) ?? []), ...ours.flatMap((key) => after.get(key) ?? [key])];
+}
+
+const sharedKeys = (map: Map<unknown, unknown>, other: Map<unknown, unknown>): unknown[] =>
+  [...map.keys()].filter((key) => other.has(key));
+
 /**
  * Returns `theirs` with the changes from `base` to `mine`, and the fields that both have changed,
- * in which `mine` wins. A list is one field, unless its items have the same names in all three.
+ * in which `mine` wins. A list is one field, unless its items have keys and `theirs` keeps their
+ * order.
  */
 export function threeWayMerge<T>(base: T, mine: T, theirs: T): { merged: T; conflicts: string[] } {
   const conflicts: string[] = [];
@@ -31,6 +54,13 @@ export function threeWayMerge<T>(base: T, mine: T, theirs: T): { merged: T; conf
       return (was as unknown[]).map((item, i) =>
         merge(item, (ours as unknown[])[i], (other as unknown[])[i], `${field}[${i}]`),
       );
+    const [a, b, c] = byKey([was ?? [], ours, other]) ?? [];
+    if (a && b && c && deepEqual(sharedKeys(a, c), sharedKeys(c, a))) {
+      const paths = new Map([...b.keys()].map((key, i) => [key, `${field}[${i}]`]));
+      return mergedOrder([...b.keys()], [...c.keys()])
+        .map((key) => merge(a.get(key), b.get(key), c.get(key), paths.get(key) ?? field))
+        .filter((item) => item !== undefined);
+    }
     conflicts.push(field.slice(1));
     return ours;
   };

@@ -132,6 +132,14 @@ test("a three-way merge keeps both changes, and names the fields that both have 
   });
   const reordered = { l: list("1", "1").l.toReversed() };
   expect(merge(list("1", "1"), list("2", "1"), reordered).conflicts).toEqual(["l"]);
+  const items = (names: string) => ({ l: [...names].map((name) => ({ name })) });
+  expect(merge(items("abc"), items("mab"), items("boc"))).toEqual({
+    merged: items("mbo"),
+    conflicts: [],
+  });
+  expect(merge({}, items("m"), items("o"))).toEqual({ merged: items("om"), conflicts: [] });
+  expect(merge(list("1", "1"), { l: [] }, list("1", "2")).conflicts).toEqual(["l"]);
+  expect(merge({ l: ["a"] }, { l: ["a", "m"] }, { l: ["a", "o"] }).conflicts).toEqual(["l"]);
   expect(merge({ a: 1 }, {}, { a: 2 })).toEqual({ merged: {}, conflicts: ["a"] });
   expect(merge({ a: 1 }, { a: 2 }, {})).toEqual({ merged: { a: 2 }, conflicts: ["a"] });
   const value = fc.dictionary(

@@ -7,6 +7,7 @@ import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import type * as meta from "../../../api/gen/meta/v1.ts";
 import type * as networking from "../../../api/gen/networking/v1.ts";
 import { referenceGraph } from "../../../api/rules/references/graph.ts";
+import { useAccess } from "../client/access.ts";
 import { useList } from "../client/objects.ts";
 import { podQuery, selectorText } from "../client/workloads.ts";
 import { ENDPOINT_SLICES, readyEndpoints, SERVICE_NAME_LABEL } from "../model/endpoints.ts";
@@ -274,11 +275,18 @@ function PolicyRules({
   );
 }
 
+const ReachabilityLink = () =>
+  useAccess().clusterWide.has("pods") ? (
+    <a href="#/reachability">Check a connection</a>
+  ) : (
+    <span class="soft">Needs access to all namespaces</span>
+  );
+
 export const networkPolicy: Summary<networking.NetworkPolicy> = {
   details: ({ spec }) => [
     ["Applies to", describeSelector("pods", spec?.podSelector)],
     ["Policy types", spec?.policyTypes?.join(", ")],
-    ["Test", <a href="#/reachability">Check a connection</a>],
+    ["Test", <ReachabilityLink />],
   ],
   Sections: ({ object: { metadata, spec } }) => (
     <>

@@ -5,6 +5,8 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { parseJson } from "../../../api/codec/exact.ts";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
+import { useAccess } from "../client/access.ts";
+import { useKinds } from "../client/discover.ts";
 import { type ChangeJson, type ChangesQuery, isByPerson, listChanges } from "../client/history.ts";
 import { usePolled } from "../client/objects.ts";
 import { DiffView } from "./diff-view.tsx";
@@ -131,6 +133,17 @@ function UserField({ by, users }: { by: string; users: Iterable<string> }) {
   );
 }
 
+/** The server leaves out what the user may not read, without saying so. */
+function NoChanges({ query: { namespace, name } }: { query: ChangesQuery }) {
+  const { kinds, clusterWide } = useAccess();
+  if (useKinds().every(({ id }) => clusterWide.has(id))) return <p>No changes.</p>;
+  return namespace && !name && !kinds.some(({ namespaced }) => namespaced) ? (
+    <p>You may not list anything in {namespace}, so its changes are hidden.</p>
+  ) : (
+    <p>No changes that you may read.</p>
+  );
+}
+
 /** @param children additional filter controls */
 export function Timeline({
   query,
@@ -162,7 +175,7 @@ export function Timeline({
               {value.changes.length} of the last {value.searchedCount} changes are shown.
             </p>
           )}
-          {value.searchedCount === 0 && <p>No changes.</p>}
+          {value.searchedCount === 0 && <NoChanges query={query} />}
           <ol>
             {value.changes.map((change, i) => (
               <Entry

@@ -7,10 +7,14 @@ import { setQuery, useNamespace, useRoute } from "../ui/route.ts";
 
 const Timeline = lazy(async () => (await import("../ui/timeline.tsx")).Timeline);
 
+const unrecorded = ["events", "events.events.k8s.io", "leases.coordination.k8s.io"];
+
 export function HistoryView() {
   const namespace = useNamespace();
   const resource = useRoute().query.get("kind") ?? "";
-  const kinds = useAccess().kinds.toSorted((a, b) => a.kind.localeCompare(b.kind));
+  const kinds = useAccess()
+    .kinds.filter(({ id }) => !unrecorded.includes(id))
+    .toSorted((a, b) => a.kind.localeCompare(b.kind));
   return (
     <article class="view">
       <div class="heading">

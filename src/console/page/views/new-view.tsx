@@ -1,12 +1,12 @@
 /** @jsxImportSource preact */
 // The view that creates objects from YAML.
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { CreatedObject, CreateOptions, CreateResult } from "../client/create.ts";
 import { useKinds } from "../client/discover.ts";
 import { useSharedState } from "../client/shared.ts";
 import type { Kind } from "../model/kind.ts";
 import { lazy } from "../ui/lazy.tsx";
-import { drafts } from "../ui/open-work.ts";
+import { drafts, toast } from "../ui/open-work.ts";
 import { Problems } from "../ui/problems.tsx";
 import { linkTo } from "../ui/route.ts";
 
@@ -36,10 +36,21 @@ export function CreateView({
   const draftKey = `new ${kind.id}`;
   const initialText = template ?? skeleton(kind, targetNamespace);
   const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? initialText);
-  const [{ created, problems, unchecked }, setOutcome] = useState(emptyOutcome);
+  const [{ created, problems, unchecked, interruption }, setOutcome] = useState(emptyOutcome);
   const [earlier, setEarlier] = useState<readonly CreatedObject[]>([]);
   const [state, setState] = useState<"running" | "checked">();
   const [lastVerb, setLastVerb] = useState<CreateOptions["verb"]>();
+  const [progress, setProgress] = useState("");
+  const running = useRef<AbortController>(undefined);
+  const isShown = useRef(true);
+  // Leaving the view stops the work, so that nothing is created out of sight.
+  useLayoutEffect(
+    () => () => {
+      isShown.current = false;
+      running.current?.abort();
+    },
+    [],
+  );
   const hasDraft = useSharedState(drafts).has(draftKey);
 
   const edit = (value: string) => {
@@ -56,27 +67,42 @@ export function CreateView({
     setOutcome(emptyOutcome);
   };
   const submit = async (verb: CreateOptions["verb"], dryRun: boolean) => {
+    running.current = new AbortController();
+    const { signal } = running.current;
+    setProgress("");
     setLastVerb(verb);
     setState("running");
     setOutcome(emptyOutcome);
     const outcome = await import("../client/create.ts")
       .then(({ createAll }) =>
-        createAll(text, { kinds, namespace: targetNamespace, verb, dryRun, earlier }),
+        createAll(text, {
+          kinds,
+          namespace: targetNamespace,
+          verb,
+          dryRun,
+          earlier,
+          signal,
+          onProgress: setProgress,
+        }),
       )
       .catch(
         ({ message }: Error): CreateResult => ({
           ...emptyOutcome,
-          problems: [{ line: 1, message }],
+          interruption: message,
         }),
       );
     setOutcome(outcome);
-    setState(dryRun && outcome.problems.length === 0 ? "checked" : undefined);
+    const isComplete = outcome.problems.length === 0 && !outcome.interruption;
+    setState(dryRun && isComplete ? "checked" : undefined);
     if (dryRun) return;
-    setEarlier(outcome.problems.length > 0 ? [...earlier, ...outcome.created] : []);
-    if (outcome.problems.length > 0) return;
-    drafts.put(draftKey, undefined);
+    setEarlier(isComplete ? [] : [...earlier, ...outcome.created]);
+    if (!isShown.current && outcome.interruption) toast.set({ text: outcome.interruption });
+    if (!isComplete) return;
+    // What the user has typed meanwhile stays a draft.
+    if (drafts.value.get(draftKey)?.text === text) drafts.put(draftKey, undefined);
     const [only, second] = outcome.created;
-    if (only && !second) location.hash = linkTo(only.kind.id, only.namespace, only.name);
+    if (only && !second && isShown.current)
+      location.hash = linkTo(only.kind.id, only.namespace, only.name);
   };
   return (
     <section class="view" aria-labelledby="title">
@@ -100,7 +126,7 @@ export function CreateView({
           </label>
         )}
         <div class="actions">
-          <button type="button" disabled={!hasDraft} onClick={discard}>
+          <button type="button" disabled={!hasDraft || state === "running"} onClick={discard}>
             Discard
           </button>
           <button
@@ -120,7 +146,9 @@ export function CreateView({
           <button
             type="button"
             class="main"
-            title="Create the objects, or update those that exist"
+            title={
+              state === "running" ? undefined : "Create the objects, or update those that exist"
+            }
             disabled={state === "running"}
             onClick={() => submit("apply", false)}
           >
@@ -128,6 +156,15 @@ export function CreateView({
           </button>
         </div>
       </div>
+      {state === "running" && (
+        <p class="bar">
+          <button type="button" onClick={() => running.current!.abort()}>
+            Stop
+          </button>
+          <span role="status">{progress}</span>
+        </p>
+      )}
+      {interruption && <p role="alert">{interruption}</p>}
       {state === "checked" && (
         <p role="status">
           The dry run succeeded.

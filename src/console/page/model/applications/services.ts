@@ -12,7 +12,13 @@ import { type Arrow, type Box, connect, type Finding, mark, problemsAt } from ".
 import { listenerProblems, type ObservedPort, observedPorts } from "./listeners.ts";
 import type { Workload } from "./owners.ts";
 import { ENDPOINT_SLICE } from "./snapshot.ts";
-import { policyProblems, proxyProblem, routesTo, type TrafficProblem } from "./traffic.ts";
+import {
+  isExposed,
+  policyProblems,
+  proxyProblem,
+  routesTo,
+  type TrafficProblem,
+} from "./traffic.ts";
 import { hasEnded } from "./workloads.ts";
 
 const describe = ({ spec: { externalName, ports = [] } }: core.Service): string =>
@@ -32,9 +38,9 @@ const isBuiltIn = (service: core.Service): boolean =>
   componentServices.includes(keyOf(service)) ||
   service.metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined;
 
-/** Without a route, a Service may be idle on purpose, like that of a standby. */
+/** Unless it is exposed, a Service may be idle on purpose, like that of a standby. */
 const noEndpoints = (context: Context, service: core.Service, why: string): Finding => ({
-  tone: routesTo(context, service).length > 0 ? "bad" : "busy",
+  tone: isExposed(context, service) ? "bad" : "busy",
   label: "No endpoints",
   message: `Service ${service.metadata.name} has no ready endpoints: ${why}`,
   cause: `endpoints of ${keyOf(service)}`,
@@ -59,7 +65,7 @@ function portProblems(
     if (hasSocket) return [];
     const isCertain =
       fault.type === "port" ||
-      (seen.length > 0 && routesTo(context, service, port).length > 0) ||
+      (seen.length > 0 && isExposed(context, service, port)) ||
       (failure?.portName === portName &&
         failure.message.includes("connection refused") &&
         !hasPassed(failure, observed));

@@ -128,3 +128,14 @@ export function proxyProblem(context: Context, service: core.Service): TrafficPr
   }
   return undefined;
 }
+
+/** Whether requests from outside the cluster are led to the Service, or to this port of it. */
+export const isExposed = (
+  context: Context,
+  service: core.Service,
+  port?: core.ServicePort,
+): boolean =>
+  service.spec.type === "NodePort" ||
+  service.spec.type === "LoadBalancer" ||
+  Boolean(service.spec.externalIPs?.length) ||
+  routesTo(context, service, port).length > 0;
