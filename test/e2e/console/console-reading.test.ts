@@ -258,7 +258,7 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
     await ann.navigate("#/?namespace=kube-system");
     await ann.navigate("#/history");
     await window.waitForText("You may not list anything in kube-system");
-    await ann.navigate("#/secrets/team/db/history");
+    await ann.navigate("#/configmaps/team/absent/history");
     await window.waitForText("No changes that you may read.");
   });
 
