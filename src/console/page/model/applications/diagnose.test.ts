@@ -292,11 +292,13 @@ test("the proxy's failure counts until it recovers, expires or loses its endpoin
 test.each([
   ["the pod was starting", 970, undefined, []],
   ["the container was replaced since", 995, undefined, []],
+  ["the container has stopped since, and the slice lags", undefined, undefined, []],
   ["the pod listens now", 100, 80, []],
   ["nothing explains it", 100, undefined, ["Unreachable"]],
   ["the pod still does not listen", 970, 81, ["Not listening"]],
 ])("the marks of a refused request, if %s", (_, startedAt, port, labels) => {
-  const status = podStatus({ ...runningSince(startedAt), ready: true }, { Ready: ["True", 1] });
+  const state = startedAt ? runningSince(startedAt) : { state: { waiting: {} } };
+  const status = podStatus({ ...state, ready: true }, { Ready: ["True", 1] });
   const endpoints = [{ addresses: ["10.0.0.1"], targetRef: { name: "a-0" } }];
   const snapshot = snapshotOf([
     ...app("a", podSpec(), status, 1).slice(1),

@@ -91,11 +91,11 @@ function endpointAt(
   for (const slice of context.slicesOf(service)) {
     const port = slice.ports?.find((each) => each.port === Number(number));
     const endpoint = readyEndpoints(slice).find(({ addresses }) => addresses.includes(host));
-    if (port && endpoint)
-      return {
-        pod: podNamed(context, service, endpoint.targetRef?.name),
-        portName: port.name ?? "",
-      };
+    if (!port || !endpoint) continue;
+    const pod = podNamed(context, service, endpoint.targetRef?.name);
+    // The slice lags behind a pod that is gone or has stopped, as after a restart of the cluster.
+    if (endpoint.targetRef && !(pod && startOfContainers(pod as core.Pod))) return undefined;
+    return { pod, portName: port.name ?? "" };
   }
   return undefined;
 }
