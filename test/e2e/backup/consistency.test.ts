@@ -148,7 +148,9 @@ describe.skipIf(lacks(...containers, "busybox", "strace"))("as root", () => {
 
   test("a backup fails while a process outside the pods writes to a volume", async () => {
     const outside = `${fileIn(".kubun", "credits")}.outside`;
-    const output = await sh(`file=${outside}; (while :; do echo >$file; done) & trap "kill $!" EXIT
+    // A small file can be copied between two turns of the writer, and that copy is consistent.
+    const output = await sh(`file=${outside}; head -c 100M /dev/urandom >$file
+      (while :; do echo 1<>$file; done) & trap "kill $!; wait; rm $file" EXIT
       ! kubun backup refused.backup 2>&1; test ! -e refused.backup`);
     expect(output).toMatch(
       /no consistent copy of the volume pvc-.* keeps writing to .*credits.outside/,
