@@ -56,21 +56,29 @@ const chosen: readonly [field: RegExp, isEquivalent: Equivalence][] = [
   ],
 ];
 
+/** Sorts `managedFields`, whose order depends on the second in which each manager wrote. */
+function normalizeManagers(object: JsonObject, ignoresStatus: boolean): void {
+  const metadata = object.metadata as JsonObject | undefined;
+  if (!metadata?.managedFields) return;
+  const keyOf = ({ manager, operation, subresource, apiVersion }: JsonObject): string =>
+    `${manager} ${operation} ${subresource} ${apiVersion}`;
+  const managers = (metadata.managedFields as JsonObject[])
+    .filter(({ subresource }) => !(ignoresStatus && subresource === "status"))
+    .sort((a, b) => keyOf(a).localeCompare(keyOf(b)));
+  if (ignoresStatus && managers.length === 0) delete metadata.managedFields;
+  else metadata.managedFields = managers;
+}
+
+/** An object, and those within it if it is a watch event, a list or a table. */
+function objectsIn(body: JsonObject): JsonObject[] {
+  const inner = [body.object, body.items, body.rows].flat() as (JsonObject | null | undefined)[];
+  return [body, ...inner.flatMap((each) => (each ? objectsIn(each) : []))];
+}
+
 /** @param ignoresStatus leaves out the status and its managers */
 function normalized(text: string, ignoresStatus = false): JsonObject {
   const body = parseExact<JsonObject>(text);
-  const metadata = ((body.object as JsonObject | undefined) ?? body).metadata as
-    | JsonObject
-    | undefined;
-  const keyOf = ({ manager, operation, subresource, apiVersion }: JsonObject): string =>
-    `${manager} ${operation} ${subresource} ${apiVersion}`;
-  if (metadata?.managedFields)
-    metadata.managedFields = (metadata.managedFields as JsonObject[])
-      .filter(({ subresource }) => !(ignoresStatus && subresource === "status"))
-      // Their order depends on the second in which each wrote.
-      .sort((a, b) => keyOf(a).localeCompare(keyOf(b)));
-  if (ignoresStatus && (metadata?.managedFields as unknown[] | undefined)?.length === 0)
-    delete metadata!.managedFields;
+  for (const object of objectsIn(body)) normalizeManagers(object, ignoresStatus);
   if (ignoresStatus && body.kind !== "Status") delete body.status;
   for (const column of (body.columnDefinitions ?? []) as JsonObject[]) delete column.description;
   return body;
