@@ -2,14 +2,11 @@
 // written to.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import { mustRun } from "../../../src/platform/process.ts";
+import { peerCache } from "../../e2e/support/peer-cache.ts";
 
-export const cacheDir: string = join(
-  process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"),
-  "kubun-machine",
-);
+export const cacheDir: string = join(peerCache, "machine");
 
 /** What `apt-get install` finds in the machine. */
 const availablePackages: readonly string[] = [
