@@ -31,6 +31,13 @@ jobs:
           - encryption
           - probes
           - status
+          - pruning
+          - mounts
+          - lock
+          - migrations
+          - http
+          - firewall
+          - access
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

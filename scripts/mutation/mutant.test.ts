@@ -71,3 +71,10 @@ test.each(Object.entries(areas))("each mutant without effect in %s still exists"
   const mutants = area.files.flatMap((file) => mutantsOf(file, sourceOf(file)));
   expect(withoutEffect(name).difference(new Set(mutants.map(idOf)))).toEqual(new Set());
 });
+
+test("the nightly workflow runs every area", () => {
+  const { jobs } = Bun.YAML.parse(sourceOf(".github/workflows/mutation.yml")) as {
+    jobs: { mutants: { strategy: { matrix: { area: string[] } } } };
+  };
+  expect(new Set(jobs.mutants.strategy.matrix.area)).toEqual(new Set(["", ...Object.keys(areas)]));
+});

@@ -1,13 +1,28 @@
-import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { afterAll, describe, expect, test } from "bun:test";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FORMAT } from "../migrations/format.ts";
+import { text as textOf } from "node:stream/consumers";
+import { tryLockDirectory } from "../platform/file-lock.ts";
 import { encodeArchive } from "./archive.ts";
-import { nextBackupName, openLocation, writeNamedBackup } from "./location.ts";
-import { pruneBackups } from "./prune.ts";
-import type { BackupHeader, BackupPart } from "./state.ts";
-import { note, stream } from "./testing.ts";
+import {
+  type BackupLocation,
+  nextBackupName,
+  openLocation,
+  s3Location,
+  writeNamedBackup,
+} from "./location.ts";
+import type { Bucket } from "./s3/bucket.ts";
+import { S3Error } from "./s3/replies.ts";
+import type { BackupPart } from "./state.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-location-"));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -15,74 +30,9 @@ afterAll(() => rmSync(dir, { recursive: true }));
 const cluster = { id: "0000000a" };
 const nameOf = (day: number): string => `dev-${cluster.id}-2030010${day}T000000Z.backup`;
 
-async function* headerOnly(hasVolumes: boolean, hasImages?: boolean): AsyncGenerator<BackupPart> {
-  yield { type: "header", cluster, hasVolumes, hasImages } as unknown as BackupPart;
+async function* headerOnly(hasVolumes: boolean): AsyncGenerator<BackupPart> {
+  yield { type: "header", cluster, hasVolumes } as unknown as BackupPart;
 }
-
-/** Returns a function that adds a day's backup to a new directory, prunes, and lists the days. */
-function series(subdirectory: string, keep: number, notes: string[] = []) {
-  const { location } = openLocation(`${dir}/${subdirectory}/`, undefined, true);
-  return async (day: number, hasVolumes: boolean, hasImages?: boolean): Promise<number[]> => {
-    await location.write(nameOf(day), encodeArchive(headerOnly(hasVolumes, hasImages)));
-    await pruneBackups(location, cluster, nameOf(day), keep, (line) => notes.push(line));
-    return (await location.list()).sort().map((name) => Number(/(\d)T/.exec(name)![1]));
-  };
-}
-
-test("--keep counts backups with and without volumes apart, and keeps a damaged one", async () => {
-  const notes: string[] = [];
-  const backUp = series("volumes", 2, notes);
-  writeFileSync(join(dir, "volumes", nameOf(1)), "damaged");
-  await backUp(2, true);
-  expect(notes).toEqual([expect.stringMatching(/^Keeping a backup that cannot be read: .*0101T/)]);
-  await backUp(3, false);
-  await backUp(4, false);
-  expect(await backUp(5, false)).toEqual([1, 2, 4, 5]);
-  await backUp(6, true);
-  expect(await backUp(7, true)).toEqual([1, 4, 5, 6, 7]);
-});
-
-test("--keep never deletes the only backup of the images", async () => {
-  const backUp = series("images", 1);
-  await backUp(1, true);
-  expect(await backUp(2, true, false)).toEqual([2]);
-  expect(await backUp(3, true, true)).toEqual([2, 3]);
-  expect(await backUp(4, true, false)).toEqual([3, 4]);
-});
-
-/** Adds one backup for each header, keeping `keep`, and returns the days that remain. */
-async function remaining(keep: number, ...headers: Partial<BackupHeader>[]): Promise<number[]> {
-  const { location } = openLocation(mkdtempSync(join(dir, "series-")), undefined);
-  for (const [i, fields] of headers.entries()) {
-    const header = { type: "header", cluster, hasVolumes: true, ...fields } as BackupHeader;
-    await location.write(nameOf(i + 1), encodeArchive(stream(header)));
-    await pruneBackups(location, cluster, nameOf(i + 1), keep, note);
-  }
-  return (await location.list()).sort().map((name) => Number(/(\d)T/.exec(name)![1]));
-}
-
-test("--keep keeps the backups of a lost volume, until it is back or deleted", async () => {
-  const whole = { volumes: { held: ["a", "b"], absent: ["nfs"], lost: [] } };
-  const lost = { volumes: { held: ["b"], absent: ["a", "nfs"], lost: ["a"] } };
-  const deleted = { volumes: { held: ["b"], absent: ["nfs"], lost: [] } };
-  const released = { volumes: { ...lost.volumes, lost: [] } };
-  expect(await remaining(2, whole, whole, lost, lost, lost)).toEqual([1, 2, 4, 5]);
-  expect(await remaining(1, {}, lost, lost)).toEqual([1, 3]);
-  expect(await remaining(2, whole, whole, released, released, released)).toEqual([2, 4, 5]);
-  expect(await remaining(1, whole, lost, whole)).toEqual([3]);
-  expect(await remaining(1, whole, lost, deleted)).toEqual([3]);
-});
-
-test("--keep keeps the last backup that the kubun before an upgrade can restore", async () => {
-  const by = (version: string, format: number, hasImages?: boolean) =>
-    ({ version, cluster: { ...cluster, format }, hasImages }) as Partial<BackupHeader>;
-  const old = by("1.0.0", FORMAT - 1);
-  const unconverted = by("2.0.0", FORMAT - 1, true);
-  const current = by("2.0.0", FORMAT, true);
-  expect(await remaining(1, old, old, current, current)).toEqual([2, 4]);
-  expect(await remaining(1, old, unconverted, unconverted, current)).toEqual([1, 4]);
-  expect(await remaining(1, old, current, by("2.0.1", FORMAT, true))).toEqual([1, 3]);
-});
 
 test("a backup deletes the partial files of its cluster's interrupted ones", async () => {
   const parent = mkdtempSync(join(dir, "partial-"));
@@ -91,16 +41,6 @@ test("a backup deletes the partial files of its cluster's interrupted ones", asy
     writeFileSync(join(parent, name), "kubunbak");
   await openLocation(parent, undefined).location.write(nameOf(3), encodeArchive(headerOnly(true)));
   expect(readdirSync(parent).sort()).toEqual([nameOf(3), foreign]);
-});
-
-test.each([
-  ["docker.io/library/x:1", "docker.io/library/x:1"],
-  ["0123456789ab", "sha256:0123456789abcdef"],
-  ["localhost:5000/x:1@sha256:01", "localhost:5000/x@sha256:01"],
-])("--keep keeps the last backup of the image that a workload calls %s", async (name, held) => {
-  const whole = { images: { held: [held], absent: ["pulled"] } };
-  const lacking = { images: { held: [], absent: ["pulled", name] } };
-  expect(await remaining(2, whole, whole, lacking, lacking, lacking)).toEqual([2, 4, 5]);
 });
 
 test.each(["s3:/backups/x/", "s3:backups/", "S3:/backups/"])("%s is no local path", (text) => {
@@ -149,4 +89,118 @@ test("a backup that fails leaves another file in its place", async () => {
     throw new Error("no quorum");
   }
   expect(await backUpOver("notes", failing())).toEqual({ files: ["notes"], notes: ["no quorum"] });
+});
+
+async function* content(text: string): AsyncGenerator<Uint8Array> {
+  yield Buffer.from(text);
+}
+
+function newDirectory(): { parent: string; location: BackupLocation } {
+  const parent = mkdtempSync(join(dir, "location-"));
+  return { parent, location: openLocation(parent, undefined).location };
+}
+
+test("a backup leaves the partial file of one that is being written", async () => {
+  const { parent, location } = newDirectory();
+  async function* interrupted(): AsyncGenerator<Uint8Array> {
+    await location.write(nameOf(2), content("second"));
+    yield* content("first");
+  }
+  await location.write(nameOf(1), interrupted());
+  expect(readFileSync(join(parent, nameOf(1)), "utf8")).toBe("first");
+  await location.delete(nameOf(1));
+  expect(await location.list()).toEqual([nameOf(2)]);
+  using lock = tryLockDirectory(parent);
+  expect(lock).toBeDefined();
+});
+
+test("a conditional write replaces no file, and no write replaces a directory", async () => {
+  const { parent, location } = newDirectory();
+  await location.write("file", content("first"), true);
+  await expect(location.write("file", content("second"), true)).rejects.toMatchObject({
+    code: "PreconditionFailed",
+  });
+  expect(await textOf(location.read("file"))).toBe("first");
+  expect(statSync(join(parent, "file")).mode & 0o777).toBe(0o600);
+  mkdirSync(join(parent, "directory"));
+  await expect(writeNamedBackup(location, "directory", content(""), () => {})).rejects.toThrow(
+    "is not a regular file",
+  );
+});
+
+test("only a path with a final slash that is written to creates a directory", () => {
+  const { parent } = newDirectory();
+  expect(() => openLocation(`${parent}/a/`, undefined)).toThrow(`${parent}/a does not exist`);
+  expect(() => openLocation(`${parent}/a/b`, undefined, true)).toThrow(
+    `${parent}/a does not exist`,
+  );
+  expect(openLocation(`${parent}/a`, undefined, true).name).toBe("a");
+  expect(readdirSync(parent)).toEqual([]);
+  expect(openLocation(`${parent}/a/`, undefined, true).name).toBeUndefined();
+});
+
+test.each(["s3://backups/../other/", "s3://backups/./a"])("%s is refused", (url) => {
+  expect(() => openLocation(url, undefined)).toThrow("must not have . or ..");
+});
+
+test("an S3 URL names a file unless it ends with a slash", () => {
+  const settings = join(newDirectory().parent, "s3");
+  writeFileSync(settings, "AWS_ACCESS_KEY_ID=test\nAWS_SECRET_ACCESS_KEY=test\n", { mode: 0o600 });
+  const { location, name } = openLocation("s3://backups/a/b/file", settings);
+  expect([location.displayPath("x"), name]).toEqual(["s3://backups/a/b/x", "file"]);
+  expect(openLocation("s3://backups/a/", settings)).not.toHaveProperty("name");
+});
+
+// s3-failures.test.ts has the same over HTTP.
+describe("a named backup in S3", () => {
+  type Failures = Partial<Record<"get" | "list" | "put", string>>;
+
+  /** Returns the error's message if there is one, and the objects' contents. */
+  async function backUp(before: string | undefined, failures: Failures): Promise<string[]> {
+    const objects = new Map(before ? [["dev/file", before]] : []);
+    const check = (code: string | undefined): void => {
+      if (code) throw code === "bug" ? new TypeError(code) : new S3Error(code, "refused");
+    };
+    const bucket: Pick<Bucket, "name" | keyof Failures> = {
+      name: "backups",
+      async *get(key) {
+        check(failures.get ?? (objects.has(key) ? undefined : "NoSuchKey"));
+        yield* content(objects.get(key)!);
+      },
+      async list() {
+        check(failures.list);
+        return [...objects.keys()];
+      },
+      async put(key, body, onlyIfAbsent) {
+        check(failures.put);
+        // Some servers ignore the condition. This one obeys it only where nothing else protects.
+        if (onlyIfAbsent && failures.list && objects.has(key)) check("PreconditionFailed");
+        objects.set(key, await textOf(body));
+      },
+    };
+    const location = s3Location(bucket as Bucket, "dev/");
+    const errors = await writeNamedBackup(location, "file", content("new"), () => {}).then(
+      () => [],
+      ({ message }: Error) => [message],
+    );
+    return [...errors, ...objects.values()];
+  }
+
+  const writeOnly = { get: "AccessDenied", list: "AccessDenied" };
+  const unreadable = expect.stringContaining("s3://backups/dev/file exists and cannot be read");
+  const broken = "s3://backups/dev/file: refused (Broken)";
+
+  test.each<[string, string | undefined, Failures, unknown[]]>([
+    ["is new", undefined, {}, ["new"]],
+    ["replaces a backup", "kubunbak", {}, ["new"]],
+    ["keeps a copy of another object", "notes", {}, ["new", "notes"]],
+    ["needs only the permission to write", undefined, writeOnly, ["new"]],
+    ["leaves an object that it can list", "notes", { get: "AccessDenied" }, [unreadable, "notes"]],
+    ["leaves an object that it cannot see", "notes", writeOnly, [unreadable, "notes"]],
+    ["stops if the read fails", "notes", { get: "Broken" }, [broken, "notes"]],
+    ["stops if the list fails", undefined, { ...writeOnly, list: "bug" }, ["bug"]],
+    ["reports a failed write", undefined, { ...writeOnly, put: "Broken" }, [broken]],
+  ])("%s", async (_, before, failures, after) => {
+    expect<unknown[]>(await backUp(before, failures)).toEqual(after);
+  });
 });
