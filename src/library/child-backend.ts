@@ -173,7 +173,7 @@ class ChildBackend implements Backend {
             (text) => this.#call("answerWebhook", id, { text }),
             (error: Error) => this.#call("answerWebhook", id, { error: error.message }),
           )
-          // The cluster has stopped, and nobody waits for the answer.
+          // The cluster has stopped, so the webhook's response has no receiver.
           .catch(() => undefined);
     };
     relay().catch(registered.reject);

@@ -47,8 +47,8 @@ function unowned(value: unknown, owned: Fields): Fields {
 
 /**
  * The object's managedFields without retired versions. A manager keeps the fields that the current
- * version has too. One that loses a field of the spec or the status gets those there that nobody
- * owns, because the conversion has made them from its fields.
+ * version has too. If it loses a field of the spec or the status, it also gets that part's unowned
+ * fields, because the conversion has derived them from its own.
  */
 export function withoutRetiredEntries(
   object: KubeObject,

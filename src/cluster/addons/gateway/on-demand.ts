@@ -115,7 +115,7 @@ export class OnDemandGateway implements Component {
     return [ingressHttpPort, ingressHttpsPort];
   }
 
-  /** Ends a running gateway if the user now wants other addresses or ports, to choose them anew. */
+  /** Stops a running gateway whose configured addresses or ports have changed, so that it rebinds. */
   async #endMovedProcess(): Promise<void> {
     const { dir, settings } = this.#options;
     const previous = this.#previousSettings;
