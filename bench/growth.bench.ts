@@ -1,4 +1,10 @@
 // Whether cost follows size: each workload at N and at 10 N. `--quick` uses a tenth of both.
+// It needs root. N runs first, so it includes more of the JIT's warm-up.
+//
+// A library row starts a new cluster for each size. It counts the CPU time of the main thread,
+// which includes the client, and samples the heap. A row with an asterisk counts the CPU time and
+// anonymous memory of all processes of `kubun up` and of the command. Writes are revisions of the
+// store. A stall is the main thread's CPU time while a 5 ms timer, or a request, waits.
 import { RunningCluster } from "./growth/executable.ts";
 import { executableSeries } from "./growth/executable-workloads.ts";
 import { measureInLibrary } from "./growth/library.ts";

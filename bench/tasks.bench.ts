@@ -1,5 +1,9 @@
 // Whole tasks of users, each on a new cluster: kubun as `up` and `envtest` start it, and
 // upstream's components if they are found.
+//
+// Two tasks need a variable. KUBUN_CRDS is a directory of manifests with CRDs. KUBUN_ENVTEST_SUITES
+// lists test binaries, separated by colons. Build each with `go test -c` in its package's
+// directory, and leave it there.
 import { executable } from "../src/testing/executable.ts";
 import { Lines } from "./lines.ts";
 import type { BenchOptions, Row } from "./report.ts";
