@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Encoder } from "../../platform/cbor.ts";
@@ -59,4 +59,14 @@ test("a backup's pages reuse the encoders' buffer, and overwrite no other result
   expect(others.length).toBeGreaterThan(30);
   expect(new Set(others.map(({ buffer }) => buffer)).size).toBeLessThanOrEqual(4);
   for (const other of others) expect(new Encoder().decode(other)).toEqual(keyBytes("other"));
+});
+
+test("a control plane that stops during a backup is named as the cause", async () => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), "kubun-store-socket-"));
+  const server = serveStore(dir.path, { range: async (key) => new Mvcc().range({ key }) });
+  const [reader] = storeReaders(dir.path);
+  await server.stop();
+  await expect(Array.fromAsync(readPages(reader!, "/"))).rejects.toThrow(
+    "the control plane stopped answering, so no copy was made: try again",
+  );
 });

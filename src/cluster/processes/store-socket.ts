@@ -60,18 +60,22 @@ export function serveStore(runDir: string, store: StoreReader): Component {
   });
 }
 
+function failUnanswered(cause: Error): never {
+  throw new Error(
+    `the control plane stopped answering, so no copy was made: try again (${cause.message})`,
+    { cause },
+  );
+}
+
 function readerAt(unix: string): StoreReader {
   return {
     async range(key, options) {
       const cbor = await codec();
       const body = cbor.encode([key, options]);
-      const response = await directFetch("http://kubun/range", {
-        unix,
-        method: "POST",
-        body,
-        signal: AbortSignal.timeout(TIMEOUT),
-      });
-      if (response.ok) return cbor.decode(await response.bytes()) as RangeResult;
+      const request = { unix, method: "POST", body, signal: AbortSignal.timeout(TIMEOUT) };
+      const response = await directFetch("http://kubun/range", request).catch(failUnanswered);
+      if (response.ok)
+        return cbor.decode(await response.bytes().catch(failUnanswered)) as RangeResult;
       const { reason, message } = (await response.json()) as StoreError;
       throw new StoreError(reason, message);
     },
