@@ -121,6 +121,7 @@ test("every filter that rejects a node is named, also for a pod that is already 
     [pod("big", { requests: { cpu: "1" }, spec: { nodeName: "full" } })],
   );
   const web = pod("web", { requests: { cpu: "1" }, spec: { nodeName: "here" } });
+  web.metadata.resourceVersion = "7";
   state.cache.setPod(web);
   const { nodes, weights } = await explain(web, defaultProfile, state);
   expect(

@@ -11,6 +11,7 @@ import { imageScores } from "./image-locality.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { newAttempt, prepareAndFilter, runScorePlugin, toNodeState } from "./plugin-runner.ts";
 import { type PodInfo, podInfo, podKey } from "./pod-info.ts";
+import { gateReason } from "./queue.ts";
 import { balanceScore, capacityScore, fitScore } from "./resource-scores.ts";
 import type { Topology, TopologyRules } from "./topology.ts";
 import type { PodVolumes, Volumes } from "./volumes.ts";
@@ -32,7 +33,7 @@ export interface ExplainedNode {
 export interface Explanation {
   pod: string;
   schedulerName: string;
-  /** The PreFilter rejection message, if the pod was rejected for all nodes at once. */
+  /** Why a scheduling gate, or a PreEnqueue or PreFilter plugin, rules out all nodes at once. */
   nowhere: string | undefined;
   /** The filter plugins, in execution order. */
   filters: string[];
@@ -125,23 +126,27 @@ function scoreByPlugin(
   ].filter(({ plugin }) => profile.weight(plugin) > 0);
 }
 
-/** A bound pod is evaluated as if it were pending. */
+/**
+ * A bound pod is evaluated as if it were pending. One that is not yet stored, or whose node is
+ * missing, can run only on the node that it names.
+ */
 export async function explain(
   pod: core.Pod,
   profile: Profile,
   { cache, topology, volumes }: ExplainContext,
 ): Promise<Explanation> {
-  const currentNode = pod.spec.nodeName;
+  const { nodeName, ...spec } = pod.spec;
+  const nodes = [...cache.nodes()].filter((nodeInfo) => nodeInfo.node);
+  const hasNode = nodes.some(({ name }) => name === nodeName);
+  const isBound = hasNode && Boolean(pod.metadata.resourceVersion);
   cache.removePod(podKey(pod));
-  const { nodeName: _, ...spec } = pod.spec;
-  const info = podInfo({ ...pod, spec }, cache.columns, profile);
+  const info = podInfo(isBound ? { ...pod, spec } : pod, cache.columns, profile);
   new Cycle(cache, () => 0, volumes, topology).run([info], false);
   const rules = topology.rules(info);
   const podVolumes = info.hasPvcs
     ? volumes.podVolumes(info.pod, profile.enabledPlugins.filter)
     : undefined;
   const limits = info.hasPvcs ? volumes.volumeLimitFilter(info.pod, profile) : undefined;
-  const nodes = [...cache.nodes()].filter((nodeInfo) => nodeInfo.node);
   const attempt = newAttempt(info);
   let preFilterReason: string | undefined;
   for (const { plugin } of profile.plugins.preFilter)
@@ -155,8 +160,12 @@ export async function explain(
       ...(custom ? [custom] : []),
     ]);
   }
+  const nowhere =
+    nodeName && !hasNode
+      ? `its nodeName is ${nodeName}, and there is no such node`
+      : (gateReason(info) ?? podVolumes?.preFilterReason ?? preFilterReason);
   const feasible = nodes
-    .filter((nodeInfo) => rejectionsByNode.get(nodeInfo)!.length === 0)
+    .filter((nodeInfo) => nowhere === undefined && rejectionsByNode.get(nodeInfo)!.length === 0)
     .sort((a, b) => a.row - b.row);
   const pluginScores = scoreByPlugin(info, feasible, {
     cache,
@@ -173,7 +182,7 @@ export async function explain(
         : pluginScores.map(({ plugin, scores: all }) => [plugin, all[index]!] as const);
     return {
       name: nodeInfo.name,
-      current: nodeInfo.name === currentNode,
+      current: isBound && nodeInfo.name === nodeName,
       refused: rejectionsByNode
         .get(nodeInfo)!
         .flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
@@ -187,7 +196,7 @@ export async function explain(
   return {
     pod: podKey(pod),
     schedulerName: profile.schedulerName,
-    nowhere: podVolumes?.preFilterReason ?? preFilterReason,
+    nowhere,
     filters: [...profile.enabledPlugins.filter],
     weights: Object.fromEntries(pluginScores.map(({ plugin }) => [plugin, profile.weight(plugin)])),
     nodes: explained.sort(

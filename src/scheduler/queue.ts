@@ -55,11 +55,19 @@ const POD_UPDATE = "UnschedulablePodUpdate";
 const GATES_REMOVED = "UnschedulablePodUpdatePodSchedulingGatesEliminated";
 const ATTEMPT_FAILURE = "ScheduleAttemptFailure";
 
-/** Whether a scheduling gate or a PreEnqueue plugin holds the pod back. */
-const isGated = ({ pod, profile }: PodInfo) =>
-  ((pod.spec.schedulingGates?.length ?? 0) > 0 &&
-    profile.enabledPlugins.preEnqueue.has("SchedulingGates")) ||
-  profile.plugins.preEnqueue.some(({ plugin }) => plugin.preEnqueue!(pod) !== undefined);
+/** Why a scheduling gate or a PreEnqueue plugin holds the pod back, if one does. */
+export function gateReason({ pod, profile }: PodInfo): string | undefined {
+  const gates = pod.spec.schedulingGates;
+  if (gates?.length && profile.enabledPlugins.preEnqueue.has("SchedulingGates"))
+    return `waiting for scheduling gates: [${gates.map(({ name }) => name).join(" ")}]`;
+  for (const { plugin } of profile.plugins.preEnqueue) {
+    const reason = plugin.preEnqueue!(pod);
+    if (reason !== undefined) return reason;
+  }
+  return undefined;
+}
+
+const isGated = (info: PodInfo): boolean => gateReason(info) !== undefined;
 
 const byPriority = (a: QueuedPodInfo, b: QueuedPodInfo) =>
   a.info.priority !== b.info.priority

@@ -179,3 +179,38 @@ test("KIND/NAME explains a workload's pending pod, or else its template", async 
     "kubun: statefulset site not found in namespace default\n",
   );
 });
+
+const containers = [{ name: "c", image: "x" }];
+
+function explainFile(...documents: object[]): ReturnType<typeof explain> {
+  const path = join(dir, "documents.yaml");
+  writeFileSync(path, documents.map((document) => JSON.stringify(document)).join("\n---\n"));
+  return explain("-f", path);
+}
+
+test("explains every workload of a file, and fails if one fits nowhere", async () => {
+  const huge = { containers: [{ ...containers[0], resources: { requests: { cpu: "999" } } }] };
+  const jobTemplate = { spec: { template: { spec: huge } } };
+  const pod = (name: string) => ({ kind: "Pod", metadata: { name }, spec: { containers } });
+  const { out, code } = await explainFile(
+    pod("first"),
+    { kind: "Service", metadata: { name: "other" }, spec: {} },
+    { kind: "CronJob", metadata: { name: "huge" }, spec: { jobTemplate } },
+    { kind: "List", items: [pod("last")] },
+  );
+  expect(out.match(/^default.* nodes/gm)?.map((line) => line.replace(/-\w+/, ""))).toEqual([
+    "default/first: fits 2 of 2 nodes",
+    "default/huge: fits none of 2 nodes",
+    "default/last: fits 2 of 2 nodes",
+  ]);
+  expect(code).toBe(1);
+});
+
+test.each([
+  [{ schedulingGates: [{ name: "a.b/c" }] }, "no node: waiting for scheduling gates: [a.b/c]", 1],
+  [{ nodeName: "typo" }, "no node: its nodeName is typo, and there is no such node", 1],
+  [{ nodeName: "small" }, "1 of 2 nodes; the best is small", 0],
+])("a new pod with %j fits %s", async (fields, verdict, exitCode) => {
+  const { out, code } = await explainFile({ kind: "Pod", spec: { containers, ...fields } });
+  expect([out.split("\n")[0]!.split(": fits ")[1], code]).toEqual([verdict, exitCode]);
+});

@@ -22,18 +22,27 @@ import { clusterKubeconfigFlag, output } from "../model/shared-flags.ts";
 import { tableColumns } from "../model/table-columns.ts";
 import { explainInServer, type Subject } from "./explain-in-server.ts";
 
-/** Returns the pod in a file, or a workload's pod template. */
+/** What matters here of a pod, a workload of any kind, or a list of them. */
+interface Manifest {
+  kind?: string;
+  metadata?: coreV1.Pod["metadata"];
+  spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: Manifest };
+  items?: (Manifest | null)[];
+}
+
+function templateOf(manifest: Manifest): coreV1.PodTemplateSpec | undefined {
+  if (manifest.kind === "Pod") return manifest as coreV1.Pod;
+  return (manifest.spec?.jobTemplate ?? manifest).spec?.template;
+}
+
+/** Returns each pod in a file, and the pod template of each workload. */
 async function fromFile(
   file: string,
   objectName: string | undefined,
   defaultNamespace: string,
-): Promise<Subject> {
+): Promise<Subject[]> {
   const invalid = (why: string) => new UsageError(`-f ${file}: ${why}`);
-  let documents: {
-    kind?: string;
-    metadata?: coreV1.Pod["metadata"];
-    spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never };
-  }[];
+  let documents: (Manifest | null)[];
   try {
     const { parseDocuments } = await import("../../api/config/documents.ts");
     documents = parseDocuments(readTextFile(file === "-" ? 0 : file), {
@@ -42,18 +51,20 @@ async function fromFile(
   } catch (error) {
     throw invalid((error as Error).message);
   }
-  const isPod = (d: (typeof documents)[number]) =>
-    d?.kind === "Pod" || d?.spec?.template !== undefined;
-  const found = documents.find(
-    (d) => isPod(d) && (objectName === undefined || d.metadata?.name === objectName),
-  );
-  if (!found)
+  const subjects = documents
+    .flatMap((document) => document?.items ?? [document])
+    .flatMap((manifest) => {
+      const template = manifest && templateOf(manifest);
+      const { name = "pod", namespace = defaultNamespace } = manifest?.metadata ?? {};
+      return template && name === (objectName ?? name)
+        ? [fromTemplate(template, name, namespace)]
+        : [];
+    });
+  if (subjects.length === 0)
     throw invalid(
       `it contains no pod${objectName === undefined ? "" : ` or workload ${objectName}`}`,
     );
-  const template = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
-  const { name = "pod", namespace = defaultNamespace } = found.metadata ?? {};
-  return fromTemplate(template, name, namespace);
+  return subjects;
 }
 
 /** Of a workload's pods, one that waits for a node is the one in question. */
@@ -179,7 +190,7 @@ export default command({
     filename: {
       ...optionalText(
         "FILE",
-        "file with a pod or a workload to explain, instead of a pod in the cluster; - for standard input",
+        "file with pods or workloads to explain, instead of a pod in the cluster; - for standard input",
       ),
       short: "f",
     },
@@ -200,30 +211,33 @@ export default command({
     const config = await anyClusterConfig(o.kubeconfig, o);
     const api = new HttpTransport(config);
     const namespace = o.namespace ?? (config.namespace || "default");
-    const subject = o.filename
+    const subjects = o.filename
       ? await fromFile(o.filename, name, podNamespace ?? namespace)
-      : await fromCluster(api, word!, namespace);
+      : [await fromCluster(api, word!, namespace)];
     const configuration = o.config
       ? await parseConfig(o.config, schedulerConfig)
       : await savedConfiguration(config.server);
     try {
       const plugins = await loadPlugins(o.plugin);
       const isDefault = plugins.length === 0 && Object.keys(configuration ?? {}).length === 0;
-      const explanation =
-        (isDefault && (await explainInServer(api, subject))) ||
-        (await explainHere(api, subject, { configuration, plugins }));
-      process.stdout.write(
-        o.output === "json"
-          ? `${JSON.stringify(explanation, null, 2)}\n`
-          : formatExplanation(explanation),
-      );
-      if (explanation.nodes.every((n) => n.total === undefined)) return 1;
-      const refusal = subject.exists && refusalOf(subject.pod);
-      if (refusal && !o.config)
-        warn(
-          `the scheduler's last attempt failed: ${refusal}\nIf the pod stays Pending, pass the scheduler's --config and --plugin.`,
+      let exitCode = 0;
+      for (const [i, subject] of subjects.entries()) {
+        const explanation =
+          (isDefault && (await explainInServer(api, subject))) ||
+          (await explainHere(api, subject, { configuration, plugins }));
+        process.stdout.write(
+          o.output === "json"
+            ? `${JSON.stringify(explanation, null, 2)}\n`
+            : `${i > 0 ? "\n" : ""}${formatExplanation(explanation)}`,
         );
-      return 0;
+        const refusal = subject.exists && refusalOf(subject.pod);
+        if (explanation.nodes.every((n) => n.total === undefined)) exitCode = 1;
+        else if (refusal && !o.config)
+          warn(
+            `the scheduler's last attempt failed: ${refusal}\nIf the pod stays Pending, pass the scheduler's --config and --plugin.`,
+          );
+      }
+      return exitCode;
     } finally {
       api.close();
     }
