@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
-import { checkProxyTrust } from "./request-header-flags.ts";
+import { checkProxyTrust, requestHeadersOf } from "./request-header-flags.ts";
 
 const validity = { notBefore: new Date(0), notAfter: new Date(4e12) };
 const ca = (commonName: string, issuer?: KeyPair, sameKeyAs?: KeyPair): KeyPair =>
@@ -39,4 +39,20 @@ test("separate CAs need no allowed names, nor does a proxy CA below the client C
   expect(check([root], [other])).not.toThrow();
   expect(check([below], [root])).not.toThrow();
   expect(check([root], [])).not.toThrow();
+});
+
+test("without a proxy's CA no header is trusted, and with one no empty name or prefix", () => {
+  const flags = (prefixes: string[]) => ({
+    "requestheader-allowed-names": [],
+    "requestheader-username-headers": ["X-Remote-User"],
+    "requestheader-uid-headers": [],
+    "requestheader-group-headers": [],
+    "requestheader-extra-headers-prefix": prefixes,
+  });
+  expect(requestHeadersOf(flags([]), undefined)).toBeUndefined();
+  expect(() => checkProxyTrust(undefined, root.cert)).not.toThrow();
+  expect(requestHeadersOf(flags([]), root.cert)?.usernameHeaders).toEqual(["X-Remote-User"]);
+  expect(() => requestHeadersOf(flags(["X-Extra-", " "]), root.cert)).toThrow(
+    'empty value in "requestheader-extra-headers-prefix"',
+  );
 });

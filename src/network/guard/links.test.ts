@@ -52,3 +52,14 @@ test("in a container, a veth and its bridge lead to other machines", () => {
   );
   expect(uplinks).toEqual(["br0", "eth1"]);
 });
+
+test("a veth with a default route is an uplink, and only its global addresses count", () => {
+  const eth0 = link("eth0", "veth", { cidr: "192.0.2.2/32" });
+  const linkLocal = { family: "inet6", local: "fe80::1", prefixlen: 64, scope: "link" };
+  const roles = rolesOf(
+    "eth0",
+    { ...eth0, addr_info: [...eth0.addr_info, linkLocal] } as ListedLink,
+    link("vxlan6", "vxlan", { cidr: "fd00::1/128" }),
+  );
+  expect(roles).toMatchObject({ uplinks: ["eth0"], uplinkAddresses: ["192.0.2.2"] });
+});

@@ -76,3 +76,41 @@ test.each<[string, string, boolean, Partial<GuardSettings>?]>([
 ])("a connection to %s (%s) passes: %p", (...[, packet, expected, changes]) => {
   expect(passes(packet, changes)).toBe(expected);
 });
+
+test("a private cluster's rules also run after DNAT", () => {
+  const { prerouting, translated } = guardRules(
+    "IPv4",
+    { ...settings, isPrivate: true },
+    state,
+    machine,
+  );
+  expect(translated).toEqual(prerouting);
+  expect(guardRules("IPv4", settings, state, machine).translated).toEqual([]);
+});
+
+test("each list has the entries of its own source and family, and no rule has an empty one", () => {
+  const gateway = tcp("192.0.2.1", 8080);
+  const changed: GuardState = {
+    ...state,
+    closed: [gateway, tcp("2001:db8::1", 8080)],
+    ownPorts: [{ protocol: "udp", port: 53 }],
+    published: [tcp("192.0.2.1", 80), tcp("198.51.100.1", 80)],
+    exported: [],
+  };
+  const own = { ...settings, ownPorts: [{ protocol: "tcp", port: 6443 }] };
+  const { prerouting, input, marks } = guardRules("IPv4", own, changed, machine);
+  expect(prerouting.filter(({ link }) => !link)).toEqual([
+    { state: "tracked", action: "pass" },
+    { sources: ["192.0.2.2/32", "203.0.113.0/24"], action: "pass" },
+    { endpoints: [tcp("192.0.2.1", 80)], action: "pass" },
+    { endpoints: [...settings.closed, gateway], action: "drop" },
+    { destinations: ["10.100.0.5/32"], action: "pass" },
+    { destinations: ["10.200.0.0/24", "10.244.0.0/16", "10.96.0.0/12"], action: "drop" },
+  ]);
+  expect(input).toEqual([
+    { link: "kb-1", action: "judge" },
+    { sources: state.allowedSources, action: "judge" },
+    { state: "dnat", endpoints: [gateway], action: "mark" },
+  ]);
+  expect(marks).toContainEqual({ ports: [...own.ownPorts, ...changed.ownPorts], action: "mark" });
+});
