@@ -1,5 +1,7 @@
-import { afterEach, expect, test } from "bun:test";
-import { environmentProxy, externalFetch } from "./external.ts";
+import { afterEach, expect, spyOn, test } from "bun:test";
+import { serverChain } from "../tls/testing/shapes.ts";
+import * as trust from "../tls-trust.ts";
+import { environmentProxy, externalFetch, withSystemCAs } from "./external.ts";
 
 const PROXY = "http://proxy.example.test:3128";
 const proxyOf = (url: string, env: Record<string, string>) =>
@@ -44,6 +46,10 @@ const exceptions: [entry: string, covered: string[], not: string[]][] = [
   ["[fd00::1]:99", ["http://[fd00::1]:99"], ["http://[fd00::1]"]],
   [" a.test , b.test ,,", ["http://a.test", "http://b.test"], ["http://c.test"]],
   [":80", [], ["http://a.test"]],
+  ["10.0.0.1/32", ["http://10.0.0.1"], ["http://10.0.0.2"]],
+  ["fd00::1/128", ["http://[fd00::1]"], ["http://[fd00::2]"]],
+  ["a.test/8", [], ["http://a.test"]],
+  [",", [], ["http://a.test."]],
   ["10.0.0.0/99", [], ["http://10.0.0.1"]],
 ];
 for (const [entry, covered, not] of exceptions) {
@@ -56,6 +62,13 @@ for (const [entry, covered, not] of exceptions) {
     }
   });
 }
+
+test("a CA is trusted beside the machine's", () => {
+  const pem = serverChain("an intermediate").ca.trim();
+  using _ = spyOn(trust, "systemCAs").mockReturnValue("the machine's");
+  expect(withSystemCAs({ serverName: "a" })).toEqual({ serverName: "a" });
+  expect(withSystemCAs({ ca: [pem] }).ca?.trim()).toBe(`the machine's\n${pem}`);
+});
 
 const before = process.env.HTTP_PROXY;
 afterEach(() => {

@@ -50,6 +50,8 @@ function matchesNoProxy(entry: string, host: string, port: string): boolean {
     return (
       Number(bits) <= (isIP(network) === 6 ? 128 : 32) && inNetwork(network, Number(bits), host)
     );
+  // domainToASCII would cut the name there.
+  if (entry.includes("/")) return false;
   const [, bracketed, plain, entryPort] = /^(?:\[([^\]]*)\]|([^:]*)):(\d+)$/.exec(entry) ?? [];
   if (entryPort !== undefined && entryPort !== port) return false;
   const name = entryPort === undefined ? entry : (bracketed ?? plain!);
