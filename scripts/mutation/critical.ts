@@ -337,7 +337,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "src/apiserver/grpc/proxy-guard",
       "src/components/serving/request-header-flags",
       "src/gateway/core/closed-hosts",
-      "src/platform/socket-owner",
+      "src/platform/socket-owner-tables",
     ],
   },
 };

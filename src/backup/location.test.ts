@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import {
   mkdirSync,
   mkdtempSync,
@@ -10,7 +10,10 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
+import * as owner from "../cluster/model/owner.ts";
+import * as ffi from "../platform/ffi.ts";
 import { tryLockDirectory } from "../platform/file-lock.ts";
 import { encodeArchive } from "./archive.ts";
 import {
@@ -183,6 +186,7 @@ describe("a named backup in S3", () => {
       () => [],
       ({ message }: Error) => [message],
     );
+    expect([...objects.keys()].join()).toMatch(/^(dev\/file(,dev\/file\.replaced-\d+)?)?$/);
     return [...errors, ...objects.values()];
   }
 
@@ -203,4 +207,46 @@ describe("a named backup in S3", () => {
   ])("%s", async (_, before, failures, after) => {
     expect<unknown[]>(await backUp(before, failures)).toEqual(after);
   });
+});
+
+test("S3 sets aside and deletes below its prefix", async () => {
+  const keys: string[] = [];
+  const record = async (key: string): Promise<void> => void keys.push(key);
+  const bucket = { name: "backups", put: record, delete: record } as unknown as Bucket;
+  const location = s3Location(bucket, "dev/");
+  expect(await location.setAside("a", ".old")).toBe("s3://backups/dev/a.old");
+  await location.delete("a");
+  expect(keys).toEqual(["dev/a.old", "dev/a"]);
+});
+
+test("a file that this user may not read has no head, and another failure is thrown", async () => {
+  const { parent, location } = newDirectory();
+  writeFileSync(join(parent, "file"), "notes");
+  const headWith = (code: string): Promise<unknown> => {
+    location.read = () => new Readable().destroy(Object.assign(new Error(code), { code }));
+    return location.head("file", 1);
+  };
+  expect(await headWith("EACCES")).toBeUndefined();
+  await expect(headWith("EIO")).rejects.toThrow("EIO");
+});
+
+test("a backup shares its directory's lock, and is written even where there are no locks", async () => {
+  const { parent, location } = newDirectory();
+  async function* whileLocked(): AsyncGenerator<Uint8Array> {
+    using shared = tryLockDirectory(parent, "shared");
+    yield* content(String(shared !== undefined));
+  }
+  await location.write("first", whileLocked());
+  expect(await textOf(location.read("first"))).toBe("true");
+  using _ = spyOn(ffi, "tryLock").mockImplementation(() => {
+    throw Object.assign(new Error("no locks"), { code: "ENOLCK" });
+  });
+  await location.write("second", content(""));
+  expect((await location.list()).sort()).toEqual(["first", "second"]);
+});
+
+test("a backup outside root's state directory goes to the user of sudo", async () => {
+  using chown = spyOn(owner, "chownToSudoUser");
+  await newDirectory().location.write("file", content(""));
+  expect(chown).toHaveBeenCalled();
 });

@@ -139,6 +139,7 @@ test("--keep keeps the last backup that the kubun before an upgrade can restore"
   const current = by("2.0.0", FORMAT, true);
   expect(await remaining(1, old, old, current, current)).toEqual([2, 4]);
   expect(await remaining(1, old, unconverted, unconverted, current)).toEqual([1, 4]);
+  expect(await remaining(1, old, by("1.1.0", FORMAT - 1), current)).toEqual([1, 2, 3]);
   expect(await remaining(1, old, current, by("2.0.1", FORMAT, true))).toEqual([1, 3]);
 });
 

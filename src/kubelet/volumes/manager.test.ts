@@ -110,6 +110,12 @@ describe("a claim", () => {
     expect(mounts).toEqual(["mount rw", "done", "mount rw", "done"]);
   });
 
+  test("alone decides whether its plugin mounts read-only", async () => {
+    const manager = managerOf({ setUp: async (_, { readOnly }) => void calls.push(`${readOnly}`) });
+    for (const volume of [inline("a"), claimed("b")]) await manager.setUp(pod, volume);
+    expect(calls).toEqual(["undefined", "false"]);
+  });
+
   test("that is deleted is mounted only while it is protected", async () => {
     const setUp = (finalizers: string[]): Promise<void> => {
       const found = {
@@ -187,6 +193,7 @@ test.each<[string, core.Volume, Partial<MountPlugin>, string, boolean]>([
   await manager.setUp(pod, volume);
   expect(manager.volume(pod, "a")).toMatchObject({
     path: join(root, "pods/u/volumes/kubernetes.io~nfs", path),
+    persistentVolume: volume.persistentVolumeClaim?.claimName,
     readOnly,
     block: false,
   });
@@ -269,7 +276,7 @@ describe("a raw block device", () => {
       const { manager, path } = deviceManager(plugin);
       await manager.refresh(pod, claimed("a"));
       expect(isOpen(path)).toBe(!plugin.remount);
-      await manager.reconcile();
+      expect(await manager.reconcile()).toEqual([]);
       expect(isOpen(path)).toBe(true);
       await manager.close();
     }
@@ -448,7 +455,7 @@ describe("a teardown", () => {
 });
 
 test.each(["", ".", "..", "../u", "a b"])("the UID %p names no directory", (uid) => {
-  expect(() => podDir(root, uid)).toThrow("invalid pod UID");
+  expect(() => podDir(root, uid)).toThrow(`invalid pod UID "${uid}"`);
 });
 
 test("a directory that is no pod's is reported, and not listed for deletion", async () => {
