@@ -294,7 +294,15 @@ export const areas: Readonly<Record<string, Area>> = {
       "src/migrations/kind/10-system-pods.ts",
       "src/migrations/runtime/10-hard-linked-layers.ts",
     ],
-    tests: ["src/migrations/"],
+    // The API server's other tests start one, which makes a mutant cost four times as much.
+    tests: [
+      "src/migrations/apiserver/1",
+      "src/migrations/apiserver/mod",
+      "src/migrations/apiserver/st",
+      "src/migrations/cluster/",
+      "src/migrations/kind/",
+      "src/migrations/runtime/",
+    ],
   },
   http: {
     files: [

@@ -398,6 +398,12 @@ describe("a teardown", () => {
     },
   );
 
+  test("of a pod without a driver's volumes unmounts once", async () => {
+    using detach = spyOn(mount, "detachAllUnder");
+    await managerOf({ tearDown: record("unmount") }).tearDown("u", true);
+    expect(detach.mock.calls).toEqual([[join(root, "pods/u")]]);
+  });
+
   test("forgets the pod's volumes and credentials", async () => {
     const credentials = {
       tokens: { forget: record("tokens") },

@@ -43,3 +43,17 @@ test.each([
   expect<unknown>(repaired.spec).toEqual(autoscaler({}).spec);
   expect(repaired.status?.conditions ?? []).toEqual([]);
 });
+
+test("valid metrics and conditions of the status stay beside a damaged one", async () => {
+  const metric = { type: "Resource", resource: { name: "cpu", current: {} } };
+  const condition = { type: "AbleToScale", status: "True" };
+  const repaired = await after(
+    autoscaler({}, { currentMetrics: ["x", metric], conditions: [condition] }),
+  );
+  expect(repaired.status).toMatchObject({ currentMetrics: [metric], conditions: [condition] });
+});
+
+test("an autoscaler that is stored as autoscaling/v1 stays", async () => {
+  const stored = { ...autoscaler({ metrics: undefined }), apiVersion: "autoscaling/v1" };
+  expect<unknown>(await after(stored)).toEqual(stored);
+});

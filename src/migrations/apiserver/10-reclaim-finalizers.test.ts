@@ -31,3 +31,8 @@ test.each([
 ])("a PV with %j gets no finalizer", async (fields) => {
   expect((await after(volume(fields))).metadata.finalizers).toEqual([PROTECTION]);
 });
+
+test("a PV that is not local gets no finalizer", async () => {
+  const stored = { ...volume({}), spec: { persistentVolumeReclaimPolicy: "Delete" } };
+  expect<unknown>(await after(stored)).toEqual(stored);
+});

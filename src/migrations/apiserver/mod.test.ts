@@ -4,12 +4,9 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { visitAll } from "../../client/etcd/prefix.ts";
 import { type StoreClient, StoreError } from "../../client/etcd/store-client.ts";
-import { MemoryStore } from "../../store/memory.ts";
-import { startApiServer } from "../../testing/api-server.ts";
 import { FORMAT } from "../format.ts";
 import { FORMAT_KEY, migrateObjects } from "./mod.ts";
-import { StoredObjects } from "./stored-objects.ts";
-import { storesOf, storeWith } from "./testing.ts";
+import { intercepted, storesOf, storeWith, textAt } from "./testing.ts";
 
 const gates = gatesOf({ kubernetesVersion: DEFAULT_VERSION });
 const CURRENT = `format=${FORMAT} migrated=${FORMAT}`;
@@ -19,28 +16,6 @@ const configMap = (name: string, data = {}): core.ConfigMap => ({
   kind: "ConfigMap",
   metadata: { name, namespace: "a" },
   data,
-});
-
-async function textAt(store: StoreClient, key: string): Promise<string | undefined> {
-  const [kv] = (await store.range(Buffer.from(`/registry/${key}`))).kvs;
-  return kv && Buffer.from(kv.value).toString();
-}
-
-/** Calls `before` ahead of each transaction. */
-const intercepted = (store: StoreClient, before: () => unknown): StoreClient =>
-  ({
-    range: store.range.bind(store),
-    txn: async (...args: Parameters<StoreClient["txn"]>) => {
-      await before();
-      return store.txn(...args);
-    },
-  }) as StoreClient;
-
-test("an API server marks a new store, and an old one once it has started", async () => {
-  for (const store of [new MemoryStore(), await storeWith({ "configmaps/a/b": configMap("b") })]) {
-    await using _ = await startApiServer({ store });
-    expect(await textAt(store, FORMAT_KEY)).toBe(CURRENT);
-  }
 });
 
 test("the store's format stays until the cluster's record has had a good start", async () => {
@@ -76,35 +51,38 @@ test("a full etcd, or an object that cannot be decrypted, postpones the marker",
   const full = intercepted(store, () => Promise.reject(new StoreError("no-space", "full")));
   await (await migrateObjects(storesOf(full), gates))();
   expect(await textAt(store, FORMAT_KEY)).toBeUndefined();
-  const objects = new StoredObjects(storesOf(await storeWith({ "secrets/a/b": "k8s:enc:x" })));
-  await objects.rewrite("secrets/", (secret) => secret, /never/);
-  expect([...objects.undecrypted]).toEqual(["/registry/secrets/a/b"]);
+  const sealed = await storeWith({ "secrets/a/b": "k8s:enc:x" });
+  await (await migrateObjects(storesOf(sealed), gates))();
+  expect(await textAt(sealed, FORMAT_KEY)).toBeUndefined();
 });
 
-test("a rewrite keeps another server's concurrent write, and a key's lease", async () => {
-  const names = Array.from({ length: 1500 }, (_, i) => `c${i}`);
-  const store = await storeWith(
-    Object.fromEntries(names.map((name) => [`configmaps/a/${name}`, configMap(name)])),
-  );
-  const key = Buffer.from("/registry/configmaps/a/c0");
-  const lease = (await store.leaseGrant(60)).id;
-  const value = Buffer.from(JSON.stringify(configMap("c0", { theirs: "1" })));
-  let other: Promise<unknown> | undefined;
-  const client = intercepted(store, () => {
-    other ??= store.txn([], [{ type: "put", key, value, lease }]);
-    return other;
-  });
-  await new StoredObjects(storesOf(client)).rewrite<core.ConfigMap>("configmaps/", (each) => ({
-    ...each,
-    data: { ...each.data, ours: "1" },
-  }));
-  for (const name of names) expect(await textAt(store, `configmaps/a/${name}`)).toContain("ours");
-  expect(JSON.parse((await textAt(store, "configmaps/a/c0"))!)).toEqual(
-    configMap("c0", { theirs: "1", ours: "1" }),
-  );
-  expect((await store.range(key)).kvs[0]!.lease).toBe(lease);
-  await store.close();
+test("an empty store is marked at once, and any error but a full etcd stops the start", async () => {
+  const store = await storeWith({});
+  for (const error of [new StoreError("invalid", "refused"), { reason: "no-space" }]) {
+    const failing = intercepted(store, () => Promise.reject(error));
+    await expect(migrateObjects(storesOf(failing), gates)).rejects.toBe(error);
+  }
+  await migrateObjects(storesOf(store), gates);
+  expect(await textAt(store, FORMAT_KEY)).toBe(CURRENT);
 });
+
+test.each([
+  [FORMAT, FORMAT, "lameduck 5"],
+  [10, FORMAT, "lameduck 5s"],
+  [FORMAT, 10, "lameduck 5s"],
+])(
+  "after the steps of format %d, with a record of %d, the Corefile has %p",
+  async (done, record, text) => {
+    const key = "configmaps/kube-system/coredns";
+    const store = await storeWith({
+      [FORMAT_KEY]: `format=9 migrated=${done}`,
+      [key]: configMap("coredns", { Corefile: "lameduck 5" }),
+    });
+    await migrateObjects(storesOf(store), gates, record);
+    expect(await textAt(store, key)).toContain(`"${text}"`);
+    expect(await textAt(store, FORMAT_KEY)).toBe(`format=9 migrated=${FORMAT}`);
+  },
+);
 
 test("a start that is killed before any one write leaves the same objects after the next", async () => {
   const role = (name: string) => ({

@@ -4,7 +4,7 @@ import { DEFAULT_VERSION } from "../../api/version.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
 import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import { visitAll } from "../../client/etcd/prefix.ts";
-import type { StoreClient } from "../../client/etcd/store-client.ts";
+import type { Op, StoreClient } from "../../client/etcd/store-client.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { FORMAT_KEY, migrateObjects } from "./mod.ts";
 import type { Stores } from "./stored-objects.ts";
@@ -41,3 +41,21 @@ export async function migrated<T = KubeObject>(
   await store.close();
   return after;
 }
+
+export async function textAt(store: StoreClient, key: string): Promise<string | undefined> {
+  const [kv] = (await store.range(Buffer.from(PREFIX + key))).kvs;
+  return kv && Buffer.from(kv.value).toString();
+}
+
+/** Calls `before` ahead of each transaction. */
+export const intercepted = (
+  store: StoreClient,
+  before: (ops: readonly Op[]) => unknown,
+): StoreClient =>
+  ({
+    range: store.range.bind(store),
+    txn: async (...args: Parameters<StoreClient["txn"]>) => {
+      await before(args[1]);
+      return store.txn(...args);
+    },
+  }) as StoreClient;

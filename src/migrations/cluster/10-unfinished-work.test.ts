@@ -102,3 +102,12 @@ test.each(["", " deferred"])("an edit with the mark %p stays out", (mark) => {
   expect(dir.read()!.ignoredEdits![copy]!.isDeferred).toBe(mark !== "");
   expect(inForce()).toBe("old");
 });
+
+test("a user's file with the suffix of a rejection is no rejection, and stays", () => {
+  write(dir.file("spec-files/notes.rejected"), "notes");
+  write(dir.file("spec-files/digest"), "a".repeat(64));
+  write(dir.file("cluster.json"), record());
+  dir.update((each) => finishMigration(each, dir.path));
+  expect(dir.read()!.ignoredEdits ?? {}).toEqual({});
+  expect(readdirSync(dir.file("spec-files")).sort()).toEqual(["digest", "notes.rejected"]);
+});

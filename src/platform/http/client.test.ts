@@ -91,7 +91,7 @@ test.each([
     const headers = { "user-agent": "a", ...(given && { authorization: given }) };
     await client.fetch("https://u:p@a.test/b?c", { headers, forUrl: () => ({ authorization }) });
     expect(sent[0]!.url.href).toBe("https://a.test/b?c");
-    expect(sent[0]!.fields.toSorted()).toEqual([
+    expect<unknown>(sent[0]!.fields.toSorted()).toEqual([
       gzip,
       ["authorization", expected],
       ["user-agent", "a"],
