@@ -336,6 +336,7 @@ export const areas: Readonly<Record<string, Area>> = {
     files: [
       "src/api/rules/redact.ts",
       "src/apiserver/grpc/proxy-guard.ts",
+      "src/cluster/lifecycle/change-owner.ts",
       "src/components/serving/request-header-flags.ts",
       "src/gateway/core/closed-hosts.ts",
       "src/platform/socket-owner.ts",
@@ -343,6 +344,7 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: [
       "src/api/rules/redact",
       "src/apiserver/grpc/proxy-guard",
+      "src/cluster/lifecycle/change-owner",
       "src/components/serving/request-header-flags",
       "src/gateway/core/closed-hosts",
       "src/platform/socket-owner-tables",

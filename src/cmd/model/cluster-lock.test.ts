@@ -136,6 +136,7 @@ function store(record: object): void {
 test("a command that need not wait holds a private directory until it ends", async () => {
   expect(await lock.take(dir, { mode: "alone", creates: true })).toBe(false);
   expect(statSync(dir.path).mode & 0o777).toBe(0o700);
+  expect(statSync(join(root, "clusters")).mode & 0o750).toBe(0o750);
   const again = new DataDir(dir.path);
   expect(await lock.take(again, { mode: "alone" })).toBe(false);
   expect(again.lock).toBe(dir.lock);

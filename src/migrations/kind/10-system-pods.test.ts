@@ -39,7 +39,7 @@ test.each([
       [
         { metadata: { name: "coredns" }, spec: { replicas: count } },
         { metadata: { name: "kube-proxy" }, spec: {} },
-      ] as Manifest[];
+      ] as unknown as Manifest[];
     expect(await withinMaxPods(api, "first", workloads(2))).toEqual(workloads(replicas));
   },
 );
