@@ -1,5 +1,6 @@
 // The cache behind an informer: objects by key, and keys by index.
 import type { KubeObject } from "../api/object.ts";
+import { ShardedMap, shardByNamespace } from "../platform/sharded-map.ts";
 import { keyOf } from "./resources.ts";
 
 /** Returns the values under which an object is indexed. */
@@ -15,16 +16,10 @@ export interface Lister<T> {
   readonly size: number;
 }
 
-const NAMESPACE_INDEX = "namespace";
-
 export class Store<T extends KubeObject> implements Lister<T> {
-  readonly #objects = new Map<string, T>();
+  readonly #objects = new ShardedMap<T>(shardByNamespace);
   readonly #indexers = new Map<string, IndexFunction<T>>();
   readonly #indexes = new Map<string, Map<string, Map<string, T>>>();
-
-  constructor() {
-    this.addIndex(NAMESPACE_INDEX, (o) => (o.metadata.namespace ? [o.metadata.namespace] : []));
-  }
 
   /** Adds an index, which also covers existing objects. Does nothing if the name is taken. */
   addIndex(name: string, values: IndexFunction<T>): void {
@@ -32,8 +27,10 @@ export class Store<T extends KubeObject> implements Lister<T> {
     this.#indexers.set(name, values);
     const index = new Map<string, Map<string, T>>();
     this.#indexes.set(name, index);
-    for (const [key, object] of this.#objects)
+    for (const key of this.#objects.keys()) {
+      const object = this.#objects.get(key)!;
       for (const value of values(object)) insert(index, value, key, object);
+    }
   }
 
   get size(): number {
@@ -53,9 +50,8 @@ export class Store<T extends KubeObject> implements Lister<T> {
   }
 
   list(namespace?: string): T[] {
-    return namespace === undefined
-      ? [...this.#objects.values()]
-      : this.byIndex(NAMESPACE_INDEX, namespace);
+    if (namespace === undefined) return this.#objects.toArray();
+    return namespace ? this.#objects.inShard(namespace) : [];
   }
 
   byIndex(index: string, value: string): T[] {

@@ -6,6 +6,7 @@ import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import { resourceAmount } from "../api/rules/resources.ts";
+import { ShardedMap, shardByNamespace } from "../platform/sharded-map.ts";
 import { Columns } from "./columns.ts";
 import type { FreedRoom } from "./freed-room.ts";
 import type { NodeInfo } from "./node-info.ts";
@@ -28,7 +29,7 @@ export class Cache {
   readonly counts = new PodCounts(() => this.#nodes.values());
   readonly #nodes = new Map<string, NodeInfo>();
   readonly #byRow: (NodeInfo | undefined)[] = [];
-  readonly #pods = new Map<string, PodState>();
+  readonly #pods = new ShardedMap<PodState>(shardByNamespace);
   /** The deadlines of assumed pods whose binding has finished, earliest first. */
   readonly #expiries = new Map<string, number>();
   /** Image name → row → bytes. */
@@ -130,7 +131,7 @@ export class Cache {
    * already added its requests.
    */
   assumePod(info: PodFootprint, node: string, counted = false): void {
-    if (this.#pods.has(info.key)) throw new Error(`pod ${info.key} is in the cache already`);
+    if (this.#pods.get(info.key)) throw new Error(`pod ${info.key} is in the cache already`);
     this.#addPod(info, node, true, !counted);
   }
 

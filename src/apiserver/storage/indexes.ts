@@ -48,7 +48,7 @@ interface IndexState {
   readonly rows: Map<string, SortedRows>;
   /** The last use, in milliseconds on a monotonic clock. Undefined for a permanent index. */
   lastUsed: number | undefined;
-  /** The rows that are still to be added. It also yields those that were created since. */
+  /** The rows that are still to be added. `onChange` adds those that were created since. */
   unindexed?: Iterator<Row> | undefined;
 }
 
@@ -67,7 +67,7 @@ export class Indexer {
    */
   find(
     { name, indexFunc, value }: IndexTerm,
-    all: ReadonlyMap<string, Row>,
+    all: { values(): Iterator<Row> },
     now: number,
   ): SortedRows | undefined {
     let index = this.#all.get(name);

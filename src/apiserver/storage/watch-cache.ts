@@ -3,6 +3,7 @@
 // order.
 
 import type { KeyValue } from "../../client/etcd/store-client.ts";
+import { ShardedMap, shardByNamespace } from "../../platform/sharded-map.ts";
 import { unreadableError } from "./codec.ts";
 import { EncodingBudget } from "./encoding-budget.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
@@ -56,7 +57,7 @@ export class WatchCache {
    * conditions, and shares them.
    */
   lastModifiedObject: Entry["object"] | undefined;
-  #rows = new Map<string, Row>();
+  #rows = new ShardedMap<Row>(shardByNamespace);
   #sorted = new SortedRows();
   /** The rows of deleted objects, which are kept to serve lists at earlier revisions. */
   readonly #deleted = new SortedRows();

@@ -3,6 +3,7 @@
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
+import { ShardedMap } from "../../platform/sharded-map.ts";
 import { FOREGROUND_FINALIZER, ORPHAN_FINALIZER } from "./decision.ts";
 import {
   AbsentOwnerCache,
@@ -44,7 +45,8 @@ export const noEffects = (): Effects => ({
 
 export class Graph {
   readonly absentOwners = new AbsentOwnerCache();
-  readonly #nodes = new Map<string, GraphNode>();
+  /** UIDs are random, so the shards must be many for most of them to stay unchanged. */
+  readonly #nodes = new ShardedMap<GraphNode>((uid) => uid.substring(0, 3));
 
   get(uid: string): GraphNode | undefined {
     return this.#nodes.get(uid);
