@@ -58,6 +58,8 @@ function expectAsModel({ mvcc, leases }: ReturnType<typeof leasedStore>, model: 
   for (let r = first; r <= model.revision; r++)
     expect(list(mvcc, r).map(pairOf)).toEqual(model.range("", "\0", r));
   expect(mvcc.keys.liveCount).toBe(model.current.size);
+  const live = [...model.current.values()].map((p) => p.key.length + p.value.length + OVERHEAD);
+  expect(mvcc.historySize()).toBe(live.reduce((rest, bytes) => rest - bytes, mvcc.size));
   const leased = [...model.current.values()].filter(({ lease }) => lease !== NO_LEASE);
   expect(leases).toEqual(new Map(leased.map(({ key, lease }) => [key, lease])));
   const events: unknown[] = [];
@@ -194,7 +196,13 @@ test("a store that takes over another's state keeps nothing of its own", () => {
   for (const value of "2345") put(other, "a", value);
   other.compact(3);
   other.prune();
-  const figures = (m: Mvcc) => [m.revision, m.compactRevision, m.size, m.allocated];
+  const figures = (m: Mvcc) => [
+    m.revision,
+    m.compactRevision,
+    m.size,
+    m.allocated,
+    m.historySize(),
+  ];
   const expected = figures(other);
   mvcc.replaceWith(other);
   expect(figures(mvcc)).toEqual(expected);

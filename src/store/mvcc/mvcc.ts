@@ -42,6 +42,8 @@ export class Mvcc {
   #revision = 1;
   #compacted = 0;
   #size = 0;
+  /** The part of #size for the latest versions of the keys that exist. */
+  #liveSize = 0;
   /** The peak of #size as of the last prune(). */
   #peak = 0;
   /** The revision up to which superseded versions have been freed. It trails #compacted. */
@@ -74,13 +76,9 @@ export class Mvcc {
     return this.#size;
   }
 
-  /** The part of `size` that a compaction would free. It visits every key. */
+  /** The part of `size` that a compaction would free. */
   historySize(): number {
-    let live = 0;
-    this.keys.scan({ start: "", end: undefined }, ({ latest }) => {
-      if (latest.version !== 0) live += sizeOf(latest);
-    });
-    return this.#size - live;
+    return this.#size - this.#liveSize;
   }
 
   /** The peak of `size` since defragment(). It behaves like etcd's file size. */
@@ -280,6 +278,7 @@ export class Mvcc {
   restorePair(v: Version): void {
     this.keys.append(v.keyString, v);
     this.#size += sizeOf(v);
+    this.#liveSize += sizeOf(v);
     this.compressor?.add(v, this.#size);
     if (v.lease !== NO_LEASE) this.#leaseChanged(v.keyString, NO_LEASE, v.lease);
   }
@@ -302,6 +301,7 @@ export class Mvcc {
     this.#compacted = other.#compacted;
     this.#pruned = other.#pruned;
     this.#size = other.#size;
+    this.#liveSize = other.#liveSize;
     this.#peak = other.#peak;
   }
 
@@ -326,6 +326,8 @@ export class Mvcc {
     if (record && (before === undefined) === (version.version === 0)) record.push(version);
     else this.keys.set(keyString, version);
     this.#size += sizeOf(version);
+    if (version.version !== 0) this.#liveSize += sizeOf(version);
+    if (before) this.#liveSize -= sizeOf(before);
     if (before) this.compressor?.supersede(before, this.#size);
     this.compressor?.add(version, this.#size);
     const lease = before?.lease ?? NO_LEASE;
