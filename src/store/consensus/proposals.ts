@@ -7,7 +7,9 @@ import { proposalNumberOf, writeEnvelope } from "./envelope.ts";
 /** The limits of one batch. */
 const BATCH_ENTRIES = 1024;
 const BATCH_BYTES = 4 * 1024 * 1024;
+/** The limits of all pending proposals, which pile up while the disk or the leader is slow. */
 const MAX_PENDING = 65_536;
+const MAX_PENDING_BYTES = 256 * 1024 * 1024;
 
 export interface Proposal {
   readonly command: Command;
@@ -21,6 +23,9 @@ export interface Proposal {
   readonly callbacks: ProposalCallbacks<unknown>;
 }
 
+const bytesOf = (proposals: readonly Proposal[]): number =>
+  proposals.reduce((sum, { data }) => sum + data.length, 0);
+
 export class Proposals {
   /** Distinguishes this process's proposals from all others. */
   readonly #origin = crypto.getRandomValues(new Uint8Array(8));
@@ -29,6 +34,8 @@ export class Proposals {
   #waiting: Proposal[] = [];
   /** Indexed and ordered by number. */
   readonly #inflight = new Map<number, Proposal>();
+  /** The encoded size of the proposals in `#waiting` and `#inflight`. */
+  #bytes = 0;
   /** The number of failed proposals. */
   failures = 0;
 
@@ -37,7 +44,7 @@ export class Proposals {
   }
 
   get isFull(): boolean {
-    return this.size >= MAX_PENDING;
+    return this.size >= MAX_PENDING || this.#bytes >= MAX_PENDING_BYTES;
   }
 
   get queuedCount(): number {
@@ -57,6 +64,7 @@ export class Proposals {
     const number = ++this.#lastNumber;
     writeEnvelope(data, this.#origin, number);
     this.#waiting.push({ command, data, number, context: undefined, submittedAt, callbacks });
+    this.#bytes += data.length;
   }
 
   /**
@@ -74,8 +82,10 @@ export class Proposals {
 
   #dequeue(): Proposal[] {
     let n = 0;
-    for (let sum = 0; n < this.#waiting.length && n < BATCH_ENTRIES && sum < BATCH_BYTES; n++)
+    let sum = 0;
+    for (; n < this.#waiting.length && n < BATCH_ENTRIES && sum < BATCH_BYTES; n++)
       sum += this.#waiting[n]!.data.length;
+    this.#bytes -= sum;
     if (n < this.#waiting.length) return this.#waiting.splice(0, n);
     const all = this.#waiting;
     this.#waiting = [];
@@ -86,12 +96,14 @@ export class Proposals {
   markInflight(batch: readonly Proposal[], context?: number): void {
     for (const p of batch) {
       this.#inflight.set(p.number, p);
+      this.#bytes += p.data.length;
       if (context !== undefined) p.context = context;
     }
   }
 
   /** Returns a batch to the front of the queue. */
   requeue(batch: Proposal[]): void {
+    this.#bytes += bytesOf(batch);
     this.#waiting = this.#waiting.length > 0 ? [...batch, ...this.#waiting] : batch;
   }
 
@@ -101,7 +113,7 @@ export class Proposals {
       (p) => p.context !== undefined && contexts.has(p.context),
     );
     for (const p of requeued) {
-      this.#inflight.delete(p.number);
+      this.#deleteInflight(p);
       p.context = undefined;
     }
     this.requeue(requeued);
@@ -112,20 +124,27 @@ export class Proposals {
     const number = proposalNumberOf(data, this.#origin);
     if (number === 0) return undefined;
     const found = this.#inflight.get(number);
-    if (found) this.#inflight.delete(number);
+    if (found) this.#deleteInflight(found);
     return found;
+  }
+
+  #deleteInflight({ number, data }: Proposal): void {
+    this.#inflight.delete(number);
+    this.#bytes -= data.length;
   }
 
   /** Rejects the proposals that were submitted no later than `before`, oldest first. */
   expire(before: number, reason: (p: Proposal) => Refused): void {
     for (const p of this.#inflight.values()) {
       if (p.submittedAt > before) break;
-      this.#inflight.delete(p.number);
+      this.#deleteInflight(p);
       this.fail(p, reason(p));
     }
     let n = 0;
     while (n < this.#waiting.length && this.#waiting[n]!.submittedAt <= before) n++;
-    for (const p of this.#waiting.splice(0, n)) this.fail(p, reason(p));
+    const expired = this.#waiting.splice(0, n);
+    this.#bytes -= bytesOf(expired);
+    for (const p of expired) this.fail(p, reason(p));
   }
 
   fail(proposal: Proposal, error: Refused): void {
@@ -136,6 +155,7 @@ export class Proposals {
   rejectAll(error: Refused): void {
     const all = [...this.#inflight.values(), ...this.#waiting.splice(0)];
     this.#inflight.clear();
+    this.#bytes = 0;
     for (const p of all) this.fail(p, error);
   }
 }
