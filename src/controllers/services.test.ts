@@ -1,5 +1,5 @@
 // The controllers of endpoints, disruption budgets and load balancers, against the in-memory API.
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
@@ -15,6 +15,7 @@ import {
   resource,
   services,
 } from "../client/resources.ts";
+import { Store } from "../client/store.ts";
 import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { eventually, until } from "../testing/until.ts";
@@ -35,6 +36,17 @@ async function cluster(controller: string) {
   await manager.start();
   return api;
 }
+
+test("the first Service with a selector does not make the controller index all pods", async () => {
+  const api = await cluster("endpoints-controller");
+  using addIndex = spyOn(Store.prototype, "addIndex");
+  await resource(api, services, "default").create({
+    metadata: { name: "web" },
+    spec: { selector: { app: "web" }, ports: [{ port: 80 }] },
+  });
+  await until("the Endpoints", () => resource(api, endpoints, "default").get("web"));
+  expect(addIndex).not.toHaveBeenCalled();
+});
 
 test("manually written Endpoints are deleted with their Service, and kept if they never had one", async () => {
   const api = await cluster("endpoints-controller");

@@ -28,7 +28,7 @@ import {
 } from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
 import { RECHECK_INTERVAL } from "../framework/expectations.ts";
-import { SelectorIndex, selectObjects } from "../framework/selections.ts";
+import { indexByLabel, SelectorIndex, selectObjects } from "../framework/selections.ts";
 import { selectorText } from "../framework/selector-text.ts";
 import { updateStatus } from "../framework/write.ts";
 import { needsExpectedScale, reconcileBudget } from "./core.ts";
@@ -38,7 +38,10 @@ import { syncStalePodDisruption } from "./stale.ts";
 export function disruptionController(ctx: ControllerContext, workers: number): Controller {
   const sink = ctx.events("controllermanager");
   const budgets = ctx.informers.for(podDisruptionBudgets);
-  const allPods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
+  const allPods = indexByLabel(ctx.informers.for(pods)).addIndex(
+    byController.name,
+    byController.values,
+  );
   const sets = ctx.informers.for(replicaSets).addIndex(byController.name, byController.values);
   const selectors = new SelectorIndex();
   const owners = new Map<string, Informer<KubeObject>>();

@@ -4,7 +4,7 @@ import { selectorOf } from "../../api/rules/label-matcher.ts";
 import type { Informer } from "../../client/informer.ts";
 import { keyOf } from "../../client/resources.ts";
 import { SELECTOR_INDEX, selectorIndexOf, servicesSelecting } from "../../client/service-index.ts";
-import { selectObjects } from "../framework/selections.ts";
+import { indexByLabel, selectObjects } from "../framework/selections.ts";
 import { endpointChanged } from "./endpoints.ts";
 
 /**
@@ -17,6 +17,7 @@ export function enqueueServicesOnPodChange(
   add: (key: string) => void,
 ): (service: coreV1.Service) => coreV1.Pod[] {
   services.addIndex(SELECTOR_INDEX, selectorIndexOf);
+  indexByLabel(pods);
   const enqueue = (pod: coreV1.Pod) => {
     for (const service of servicesSelecting(services.lister, pod)) add(keyOf(service));
   };

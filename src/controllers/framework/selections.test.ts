@@ -3,7 +3,7 @@ import { LabelSelector, parseLabelSelector } from "../../api/rules/selectors.ts"
 import { Informer } from "../../client/informer.ts";
 import { configMaps } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { SelectorIndex, selectObjects } from "./selections.ts";
+import { indexByLabel, SelectorIndex, selectObjects } from "./selections.ts";
 
 const objectOf = (i: number, namespace = "default") => ({
   metadata: { name: `o${i}`, namespace, labels: { all: "yes", id: String(i) } },
@@ -20,7 +20,7 @@ test.each([
   for (const namespace of ["default", "other"])
     for (let i = 0; i < 100; i++)
       await api.create({ ...configMaps, namespace }, objectOf(i, namespace));
-  await using informer = new Informer(api, configMaps);
+  await using informer = indexByLabel(new Informer(api, configMaps));
   informer.start();
   await informer.synced;
   using matches = spyOn(LabelSelector.prototype, "matches");

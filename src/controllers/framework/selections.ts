@@ -28,14 +28,18 @@ function rarestTerms(
   return rarest;
 }
 
-/** The cached objects that a selector matches. The first call indexes the informer by label. */
+/** Call it before the informer starts: indexing a full cache is one long turn. */
+export const indexByLabel = <T extends KubeObject>(informer: Informer<T>): Informer<T> =>
+  informer.addIndex(LABEL_INDEX, termsOf);
+
+/** The cached objects that a selector matches. The informer needs `indexByLabel`. */
 export function selectObjects<T extends KubeObject>(
   informer: Informer<T>,
   namespace: string | undefined,
   selector: LabelSelector,
 ): T[] {
   if (selector.isNothing) return [];
-  const { lister } = informer.addIndex(LABEL_INDEX, termsOf);
+  const { lister } = informer;
   const terms = rarestTerms(namespace, selector, (term) =>
     informer.countByIndex(LABEL_INDEX, term),
   );

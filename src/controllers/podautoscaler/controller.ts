@@ -23,7 +23,7 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
-import { SelectorIndex, selectObjects } from "../framework/selections.ts";
+import { indexByLabel, SelectorIndex, selectObjects } from "../framework/selections.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
 import { ScaleHistory } from "./behavior.ts";
@@ -109,7 +109,7 @@ class PodAutoscaler implements Controller {
     this.#settings = settings;
     this.#events = ctx.events("horizontal-pod-autoscaler");
     this.#autoscalers = ctx.informers.for(horizontalPodAutoscalers);
-    this.#pods = ctx.informers.for(pods);
+    this.#pods = indexByLabel(ctx.informers.for(pods));
     this.#metrics = new RestMetricsClient(ctx.transport, (reference) =>
       this.#collection(reference),
     );
