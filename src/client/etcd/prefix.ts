@@ -7,7 +7,7 @@ import type { KeyValue, StoreClient } from "./store-client.ts";
 /** Keys per range response. */
 const PAGE_SIZE = 5000;
 /** A store in this process responds at once, so only a pause between pages frees the thread. */
-const LOCAL_PAGE_SIZE = 500;
+const LOCAL_PAGE_SIZE = 100;
 
 /** Returns the exclusive range end for a prefix query, such as "/registry0" for "/registry/". */
 export function prefixEnd(prefix: string): Uint8Array {
