@@ -71,7 +71,8 @@ export function componentStatuses(
   components: readonly Omit<Component, "start" | "stop">[],
   node: string,
 ): ComponentStatus[] {
-  const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
+  const memory = process.memoryUsage.rss();
+  const proportionalMemory = proportionalSetSize(memory);
   return components.map((c) => {
     const why = c.notReady() ?? c.apiProblem?.();
     const { findings = [] } = c;

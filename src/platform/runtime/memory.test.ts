@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { MemoryReleasePolicy } from "./memory.ts";
+import { MemoryReleasePolicy, proportionalSetSize } from "./memory.ts";
 
 const MIB = 2 ** 20;
 /** Returns the numbers of the samples at which memory is released. */
@@ -21,4 +21,9 @@ test("memory is released after ten idle seconds, and again only after the proces
 
 test("a large process is not paused to release memory", () => {
   expect(due(new MemoryReleasePolicy(), 20, 0, 2000)).toEqual([]);
+});
+
+test("a large process does not read its PSS, for which the kernel walks all its pages", () => {
+  expect(proportionalSetSize(4096 * MIB)).toBeUndefined();
+  expect(proportionalSetSize(100 * MIB) !== undefined).toBe(process.platform === "linux");
 });

@@ -17,10 +17,16 @@ export function collectSmallHeap(): void {
 
 /** Milliseconds for which a PSS is reused. The kernel walks all page tables to compute it. */
 const PSS_MAX_AGE = 1000;
+/** Above this RSS, that walk is a long turn, and shared pages are a small part of the memory. */
+const MAX_PSS_RSS = 1024 * MIB;
 let lastPss: { readAt: number; bytes: number | undefined } | undefined;
 
-/** This process's PSS in bytes, or undefined if the system does not report it. */
-export function proportionalSetSize(): number | undefined {
+/**
+ * This process's PSS in bytes. Undefined for a large process, or if the system does not report it.
+ * @param resident its RSS in bytes
+ */
+export function proportionalSetSize(resident: number): number | undefined {
+  if (resident > MAX_PSS_RSS) return undefined;
   const now = performance.now();
   if (!lastPss || now - lastPss.readAt > PSS_MAX_AGE) lastPss = { readAt: now, bytes: readPss() };
   return lastPss.bytes;
