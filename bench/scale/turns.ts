@@ -1,6 +1,7 @@
 // Names the code of the longest turns, and of the most time, in a file of KUBUN_PROFILE.
 import { createReadStream, existsSync } from "node:fs";
-import type { Profiler } from "node:inspector";
+import type { Profiler, Runtime } from "node:inspector";
+import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import type { ProfileWindow, Turn } from "../../src/platform/runtime/turn-profile.ts";
 
@@ -18,15 +19,21 @@ interface Sample {
   stack: Stack;
 }
 
+/** Many functions share a name such as `#run`. Only the native build knows their source files. */
+function nameOf({ functionName, url }: Runtime.CallFrame): string {
+  if (functionName === "" || functionName === "(anonymous)") return "";
+  return url.endsWith(".ts") ? `${functionName} (${basename(url)})` : functionName;
+}
+
 function samplesOf({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile): Sample[] {
   const stacks = new Map<number, Stack>([[nodes[0]!.id, []]]);
-  const names = new Map(nodes.map(({ id, callFrame }) => [id, callFrame.functionName]));
+  const names = new Map(nodes.map(({ id, callFrame }) => [id, nameOf(callFrame)]));
   // A node comes before its children.
   for (const { id, children = [] } of nodes)
     for (const child of children) {
       const name = names.get(child)!;
       const callers = stacks.get(id)!;
-      stacks.set(child, name === "" || name === "(anonymous)" ? callers : [name, ...callers]);
+      stacks.set(child, name === "" ? callers : [name, ...callers]);
     }
   let at = 0;
   return samples.map((id, i) => {

@@ -10,7 +10,7 @@ test("names the code of a long turn in its phase, and ignores the samples around
   using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
   const node = (id: number, functionName: string, children: number[] = []) => ({
     id,
-    callFrame: { functionName },
+    callFrame: { functionName, url: functionName === "scan" ? "file:///root/store/keys.ts" : "" },
     children,
   });
   const profile = {
@@ -26,6 +26,6 @@ test("names the code of a long turn in its phase, and ignores the samples around
     { name: "rollouts", start: 1000 },
   ];
   expect(await describeTurns(file, new Set([1]), phases)).toStartWith(
-    "rollouts: longest turns\n  300 ms, of which 280 on the CPU\n    100% scan < sync\nrollouts: busiest",
+    "rollouts: longest turns\n  300 ms, of which 280 on the CPU\n    100% scan (keys.ts) < sync\nrollouts: busiest",
   );
 });

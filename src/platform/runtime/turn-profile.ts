@@ -3,8 +3,11 @@
 import { appendFileSync } from "node:fs";
 import { type Profiler, Session } from "node:inspector";
 
-/** Milliseconds between two samples, and between two checks of the event loop. */
-const INTERVAL = 5;
+/**
+ * Milliseconds between two samples, and between two checks of the event loop. Each sample costs the
+ * process about 50 µs.
+ */
+const INTERVAL = 10;
 const MIN_TURN = 50;
 /** The milliseconds that one line covers. A process that is killed loses the last. */
 const WINDOW = 2000;
