@@ -13,8 +13,7 @@ import { crds } from "./crd.ts";
 import { Simulation, type SimulationOptions } from "./simulation.ts";
 import type { Stage } from "./stage/types.ts";
 
-async function simulated(options: Partial<SimulationOptions> = {}) {
-  const api = new MemoryApi();
+async function simulated(options: Partial<SimulationOptions> = {}, api = new MemoryApi()) {
   const simulation = new Simulation({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
@@ -269,4 +268,25 @@ test("an unsupported stage is rejected by name", () => {
   expect(
     errorOf({ selector: { matchExpressions: [{ cel: { expression: "self.(" } }] } }),
   ).toContain("Syntax error");
+});
+
+test("a node that publishes no address keeps its pods' hostIP after a restart", async () => {
+  const api = new MemoryApi();
+  const status = { nodeInfo: { kubeletVersion: "v1.37.0" } };
+  await api.create(nodes, { metadata: { name: "real" }, spec: {}, status });
+  const hostIpOfNewPod = async (name: string, nodeName: string) => {
+    await using s = await simulated({}, api);
+    await s.run(name, {}, nodeName);
+    return (await s.phase(name, "Running")).status?.hostIP;
+  };
+  await api.create(
+    { ...pods, namespace: "default" },
+    {
+      metadata: { name: "old", namespace: "default" },
+      spec: { nodeName: "simulated-1", containers: [{ name: "c", image: "x" }] },
+      status: { phase: "Running", hostIP: "250.0.0.7" },
+    },
+  );
+  expect(await hostIpOfNewPod("same", "simulated-1")).toBe("250.0.0.7");
+  expect(await hostIpOfNewPod("other", "simulated-0")).toBe("250.0.0.8");
 });

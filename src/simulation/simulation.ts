@@ -7,7 +7,12 @@ import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { isReady } from "../api/rules/conditions.ts";
-import { hasFakeAnnotation, internalIpOf, lacksKubelet } from "../api/rules/simulated.ts";
+import {
+  hasFakeAnnotation,
+  internalIpOf,
+  isSimulatedAddress,
+  lacksKubelet,
+} from "../api/rules/simulated.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
@@ -150,7 +155,7 @@ export class Simulation implements Component {
         this.#unpublishedIps.delete(name);
       },
     });
-    this.#pods.on({ add: (pod) => this.#podAddresses.markUsed(pod.status?.podIP) });
+    this.#pods.on({ add: (pod) => this.#keepAddressesOf(pod) });
     const crdInformer = this.#informers.for(crds, {
       fieldSelector: "metadata.name=stages.kwok.x-k8s.io",
     });
@@ -388,6 +393,14 @@ export class Simulation implements Component {
       return this.#isFake(object as core.Node);
     if (resource.resource !== pods.resource || resource.group !== "") return true;
     return this.#fakeNode((object as core.Pod).spec.nodeName) !== undefined;
+  }
+
+  /** After a restart, only its pods tell the IP of a node that publishes none. */
+  #keepAddressesOf({ spec: { nodeName }, status: { podIP, hostIP } = {} }: core.Pod): void {
+    this.#podAddresses.markUsed(podIP);
+    if (!nodeName || !hostIP || !isSimulatedAddress(hostIP)) return;
+    this.#nodeAddresses.markUsed(hostIP);
+    if (!this.#unpublishedIps.has(nodeName)) this.#unpublishedIps.set(nodeName, hostIP);
   }
 
   #nodeIp(node: string): string {
