@@ -140,7 +140,13 @@ export async function explain(
   const hasNode = nodes.some(({ name }) => name === nodeName);
   const isBound = hasNode && Boolean(pod.metadata.resourceVersion);
   cache.removePod(podKey(pod));
-  const info = podInfo(isBound ? { ...pod, spec } : pod, cache.columns, profile);
+  // No scheduler sees a pod that names its node, and a kubelet ignores these taints.
+  const tolerations: core.Toleration[] = [
+    ...(spec.tolerations ?? []),
+    { operator: "Exists", effect: "NoSchedule" },
+  ];
+  const judged = nodeName && !isBound ? { ...pod.spec, tolerations } : spec;
+  const info = podInfo({ ...pod, spec: judged }, cache.columns, profile);
   new Cycle(cache, () => 0, volumes, topology).run([info], false);
   const rules = topology.rules(info);
   const podVolumes = info.hasPvcs

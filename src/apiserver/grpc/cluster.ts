@@ -81,7 +81,10 @@ function podToExplain(
     return api.get<core.Pod>({ ...pods, ...requirePodName({ namespace, name: pod }, "") });
   if (pod) throw invalidArgument("set either pod or pod_json");
   if (!namespace) throw invalidArgument("the namespace of the pod is missing");
-  return api.create<core.Pod>({ ...pods, namespace }, parseObject(podJson), { dryRun: true });
+  return api.create<core.Pod>({ ...pods, namespace }, parseObject(podJson), {
+    dryRun: true,
+    fieldValidation: "Strict",
+  });
 }
 
 export interface ClusterDependencies {

@@ -214,3 +214,27 @@ test.each([
   const { out, code } = await explainFile({ kind: "Pod", spec: { containers, ...fields } });
   expect([out.split("\n")[0]!.split(": fits ")[1], code]).toEqual([verdict, exitCode]);
 });
+
+test("reads every file, and goes on after a pod that the API server refuses", async () => {
+  const path = join(dir, "typo.yaml");
+  const spec = { containers: [{ ...containers[0], resources: { request: { cpu: "999" } } }] };
+  writeFileSync(path, JSON.stringify({ kind: "Pod", spec }));
+  const { out, err, code } = await explain("-f", path, "-f", file);
+  expect(err).toContain('unknown field "spec.containers[0].resources.request"');
+  expect([out.split("-")[0], code]).toEqual(["default/shop", 1]);
+});
+
+test("refuses a file in which a workload has no template", async () => {
+  const { err, code } = await explainFile(
+    { kind: "Pod", spec: { containers } },
+    { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "web" }, spec: {} },
+  );
+  expect([err.split(".yaml: ")[1], code]).toEqual(["Deployment web has no spec.template\n", 2]);
+});
+
+test("a cordon does not keep out a pod that names its node", async () => {
+  const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
+  await api.patch({ ...nodes, name: "small" }, "merge", { spec: { unschedulable: true } });
+  const { out } = await explainFile({ kind: "Pod", spec: { containers, nodeName: "small" } });
+  expect(out).toContain("fits 1 of 2 nodes; the best is small");
+});

@@ -1,5 +1,7 @@
 // `kubun explain-scheduling POD`: explains which node a pod gets, or why it gets none.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { templatePaths } from "../../api/rules/references/objects.ts";
+import { StatusError } from "../../api/status.ts";
 import { nearestVersion } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { pods } from "../../client/resources.ts";
@@ -7,6 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { knownClusters } from "../../cluster/catalog/catalog.ts";
 import { splitArgument } from "../../components/model/arguments.ts";
 import { parseConfig } from "../../components/model/component-config.ts";
+import { repeated } from "../../components/model/parse-flags.ts";
 import { configureScheduler } from "../../components/scheduler/flags.ts";
 import { loadPlugins, pluginFlag } from "../../components/scheduler/scheduler-plugins.ts";
 import { schedulerConfig } from "../../components/scheduler/upstream.ts";
@@ -24,9 +27,14 @@ import { explainInServer, type Subject } from "./explain-in-server.ts";
 
 /** What matters here of a pod, a workload of any kind, or a list of them. */
 interface Manifest {
+  apiVersion?: string;
   kind?: string;
   metadata?: coreV1.Pod["metadata"];
-  spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: Manifest };
+  spec?: {
+    template?: coreV1.PodTemplateSpec;
+    jobTemplate?: Manifest;
+    volumeClaimTemplates?: unknown[];
+  };
   items?: (Manifest | null)[];
 }
 
@@ -51,20 +59,22 @@ async function fromFile(
   } catch (error) {
     throw invalid((error as Error).message);
   }
-  const subjects = documents
+  return documents
     .flatMap((document) => document?.items ?? [document])
     .flatMap((manifest) => {
       const template = manifest && templateOf(manifest);
       const { name = "pod", namespace = defaultNamespace } = manifest?.metadata ?? {};
-      return template && name === (objectName ?? name)
-        ? [fromTemplate(template, name, namespace)]
-        : [];
+      if (name !== (objectName ?? name)) return [];
+      const path =
+        templatePaths[`${manifest?.apiVersion?.split("/").at(-2) ?? ""}/${manifest?.kind}`];
+      if (path && !template) throw invalid(`${manifest!.kind} ${name} has no ${path}`);
+      if (!template) return [];
+      if (manifest.kind === "DaemonSet")
+        warn(`DaemonSet ${name} needs a pod on each of its nodes, and this explains only one`);
+      if (manifest.spec?.volumeClaimTemplates?.length)
+        warn(`the claims of ${manifest.kind} ${name} do not exist yet, so they are left out`);
+      return [fromTemplate(template, name, namespace)];
     });
-  if (subjects.length === 0)
-    throw invalid(
-      `it contains no pod${objectName === undefined ? "" : ` or workload ${objectName}`}`,
-    );
-  return subjects;
 }
 
 /** Of a workload's pods, one that waits for a node is the one in question. */
@@ -99,7 +109,9 @@ async function explainHere(
 ): Promise<Explanation> {
   // In a dry run, the API server only applies defaults and admission.
   const target = { ...pods, namespace: pod.metadata.namespace };
-  const admitted = exists ? pod : await api.create<coreV1.Pod>(target, pod, { dryRun: true });
+  const admitted = exists
+    ? pod
+    : await api.create<coreV1.Pod>(target, pod, { dryRun: true, fieldValidation: "Strict" });
   const { explainPod } = await import("../../scheduler/explain-pod.ts");
   const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
   return explainPod(admitted, {
@@ -110,6 +122,12 @@ async function explainHere(
 }
 
 const warn = (text: string): void => void process.stderr.write(`kubun: warning: ${text}\n`);
+
+/** A pod that the API server does not admit must not keep the others from being explained. */
+function reportRefusal(error: unknown): undefined {
+  if (!(error instanceof StatusError)) throw error;
+  process.stderr.write(`kubun: ${error.message}\n`);
+}
 
 /** The configuration that `up` gave the scheduler, if the server is a cluster of this machine. */
 async function savedConfiguration(server: string): Promise<SchedulerOptions["configuration"]> {
@@ -188,9 +206,9 @@ export default command({
       short: "n",
     },
     filename: {
-      ...optionalText(
+      ...repeated(
         "FILE",
-        "file with pods or workloads to explain, instead of a pod in the cluster; - for standard input",
+        "file with pods or workloads to explain, instead of a pod in the cluster; - for standard input; may be repeated",
       ),
       short: "f",
     },
@@ -204,16 +222,20 @@ export default command({
   async run(o, [word]) {
     // Accept NAMESPACE/NAME, the form that this command and `status` print.
     const [, podNamespace, name = word] = /^([^/]+)\/([^/]+)$/.exec(word ?? "") ?? [];
-    if (name === undefined && !o.filename)
+    if (name === undefined && o.filename.length === 0)
       throw new UsageError(
         "explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE",
       );
     const config = await anyClusterConfig(o.kubeconfig, o);
     const api = new HttpTransport(config);
     const namespace = o.namespace ?? (config.namespace || "default");
-    const subjects = o.filename
-      ? await fromFile(o.filename, name, podNamespace ?? namespace)
-      : [await fromCluster(api, word!, namespace)];
+    const subjects = o.filename.length > 0 ? [] : [await fromCluster(api, word!, namespace)];
+    for (const file of o.filename)
+      subjects.push(...(await fromFile(file, name, podNamespace ?? namespace)));
+    if (subjects.length === 0)
+      throw new UsageError(
+        `-f ${o.filename.join(", ")}: it contains no pod${name === undefined ? "" : ` or workload ${name}`}`,
+      );
     const configuration = o.config
       ? await parseConfig(o.config, schedulerConfig)
       : await savedConfiguration(config.server);
@@ -221,15 +243,21 @@ export default command({
       const plugins = await loadPlugins(o.plugin);
       const isDefault = plugins.length === 0 && Object.keys(configuration ?? {}).length === 0;
       let exitCode = 0;
-      for (const [i, subject] of subjects.entries()) {
+      let separator = "";
+      for (const subject of subjects) {
         const explanation =
           (isDefault && (await explainInServer(api, subject))) ||
-          (await explainHere(api, subject, { configuration, plugins }));
+          (await explainHere(api, subject, { configuration, plugins }).catch(reportRefusal));
+        if (!explanation) {
+          exitCode = 1;
+          continue;
+        }
         process.stdout.write(
           o.output === "json"
             ? `${JSON.stringify(explanation, null, 2)}\n`
-            : `${i > 0 ? "\n" : ""}${formatExplanation(explanation)}`,
+            : separator + formatExplanation(explanation),
         );
+        separator = "\n";
         const refusal = subject.exists && refusalOf(subject.pod);
         if (explanation.nodes.every((n) => n.total === undefined)) exitCode = 1;
         else if (refusal && !o.config)
