@@ -88,6 +88,7 @@ test("down finds the settings of a start that was killed", () => {
   expect(dir.readActive()!.runtime).toBe("containerd");
   write(join(root, "run/starting.json"), record({ pid: 98, runtime: "containerd" }));
   expect(dir.readActive()!.runtime).toBe("none");
+  expect(dir.read()).not.toHaveProperty("ignoredEdits");
 });
 
 test.each(["", " deferred"])("an edit with the mark %p stays out", (mark) => {

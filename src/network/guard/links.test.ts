@@ -63,3 +63,17 @@ test("a veth with a default route is an uplink, and only its global addresses co
   );
   expect(roles).toMatchObject({ uplinks: ["eth0"], uplinkAddresses: ["192.0.2.2"] });
 });
+
+test("a bridge is local while it has only veths, whatever other routes lead to it", () => {
+  const links = [
+    link("docker0", "bridge"),
+    link("br0", "bridge"),
+    link("veth0", "veth", { master: "br0" }),
+    link("eth0", undefined, { master: "br0" }),
+  ];
+  const { local } = linkRoles({
+    links: new Map(links.map((each) => [each.ifname, each])),
+    routes: [{ dst: "172.17.0.0/16", dev: "docker0" }],
+  } as unknown as NetworkState);
+  expect(local).toEqual(["docker0", "lo", "loopback0"]);
+});
