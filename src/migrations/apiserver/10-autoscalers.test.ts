@@ -57,3 +57,8 @@ test("an autoscaler that is stored as autoscaling/v1 stays", async () => {
   const stored = { ...autoscaler({ metrics: undefined }), apiVersion: "autoscaling/v1" };
   expect<unknown>(await after(stored)).toEqual(stored);
 });
+
+test("a behavior loses the fields that its message lacks", async () => {
+  const repaired = await after(autoscaler({ behavior: { unknown: 1 } }));
+  expect(repaired.spec.behavior).not.toHaveProperty("unknown");
+});

@@ -28,3 +28,14 @@ test.each<[string, string, string, string[], string[], string?]>([
   });
   expect(after[key]!.subjects!.map(({ name }) => name)).toEqual(expected);
 });
+
+test("a default binding without subjects stays", async () => {
+  const stored = {
+    [`clusterrolebindings/${BINDING}`]: {
+      kind: "ClusterRoleBinding",
+      metadata: { name: BINDING, annotations: { [AUTOUPDATE]: "true" } },
+      roleRef: { name: "view" },
+    },
+  };
+  expect(await migrated<object>(stored)).toEqual(stored);
+});

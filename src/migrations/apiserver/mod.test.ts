@@ -118,3 +118,16 @@ test("a start that is killed before any one write leaves the same objects after 
     expect(next.texts, `write ${write}`).toEqual(texts);
   expect(write).toBeGreaterThan(10);
 });
+
+test("a step that a full etcd has stopped runs again, even if the marker would fit", async () => {
+  const store = await storeWith({
+    "configmaps/kube-system/coredns": configMap("coredns", { Corefile: "lameduck 5" }),
+  });
+  let writes = 0;
+  const full = intercepted(
+    store,
+    () => writes++ === 0 && Promise.reject(new StoreError("no-space", "full")),
+  );
+  await (await migrateObjects(storesOf(full), gates))();
+  expect(await textAt(store, FORMAT_KEY)).toBeUndefined();
+});

@@ -57,6 +57,14 @@ test("the role view never had the revoked rules, so there they are an administra
   expect(JSON.stringify(after["clusterroles/view"]!.rules)).toContain("deletecollection");
 });
 
+test("both revoked rules let a role delete evictions, and one also write Endpoints", () => {
+  const has = (name: string) => revokedRules.map(({ resources }) => resources!.includes(name));
+  expect([has("pods/eviction"), has("endpoints")]).toEqual([
+    [true, true],
+    [true, false],
+  ]);
+});
+
 test("a role that is aggregated already stays", async () => {
   const stored = { "clusterroles/edit": { ...plainRole("edit", [own]), aggregationRule: {} } };
   expect(await migrated<object>(stored)).toEqual(stored);
@@ -216,7 +224,7 @@ test("valid times, and empty or unknown fields, stay beside a damaged one", asyn
   const valid = "2026-01-01T00:00:00.5Z";
   const metadata = { creationTimestamp: valid, deletionTimestamp: valid, ownerReferences: [null] };
   const fields = (time: string) => ({
-    spec: { affinity: null, unknown: { at: FAR }, overhead: { cpu: "1" } },
+    spec: { affinity: null, unknown: { at: FAR }, overhead: null, securityContext: "x", os: FAR },
     status: { startTime: time },
   });
   expect(

@@ -89,3 +89,12 @@ test("an object is found and changed in any store, and created only in the main 
   for (const text of ["first", "second"]) await objects.create("b", configMap({ text }));
   expect(await textAt(main, "b")).toContain("first");
 });
+
+test("a rewrite applies its change once to each object, and can delete", async () => {
+  const store = await storeWith({ "a/kept": configMap({ text: "a" }), "a/gone": configMap() });
+  await new StoredObjects(storesOf(store)).rewrite<core.ConfigMap>("a/", ({ data }) =>
+    data?.text ? configMap({ text: `${data.text}b` }) : "delete",
+  );
+  expect(await textAt(store, "a/kept")).toContain('"ab"');
+  expect(await textAt(store, "a/gone")).toBeUndefined();
+});
