@@ -15,6 +15,8 @@ import { program, TestCluster } from "../support/cluster.ts";
 
 const WRITES_PER_SECOND = 20;
 const WRITES = 5 * 60 * WRITES_PER_SECOND;
+/** With one, each slow write would delay the next, and lower the rate. */
+const WRITERS = 2;
 
 test.skipIf(lacks("root", ["the memory controller", canLimit("memory")]))(
   "a ConfigMap of 1 MB is rewritten 20 times a second for five minutes within 1 GiB",
@@ -38,12 +40,19 @@ test.skipIf(lacks("root", ["the memory controller", canLimit("memory")]))(
     const maps = resource(api, configMaps, "default");
     await maps.create({ metadata: { name: "large" } });
     const start = performance.now();
-    let text = "";
-    for (let i = 0; i < WRITES; i++) {
-      await Bun.sleep(Math.max(0, start + (1000 * i) / WRITES_PER_SECOND - performance.now()));
-      text = randomBytes(750_000).toString("base64");
+    const rewrite = async (): Promise<string> => {
+      const text = randomBytes(750_000).toString("base64");
       await maps.patch("large", "merge", { data: { text } });
-    }
+      return text;
+    };
+    const writeInTurn = async (writer: number): Promise<void> => {
+      for (let i = writer; i < WRITES; i += WRITERS) {
+        await Bun.sleep(Math.max(0, start + (1000 * i) / WRITES_PER_SECOND - performance.now()));
+        await rewrite();
+      }
+    };
+    await Promise.all(Array.from({ length: WRITERS }, (_, writer) => writeInTurn(writer)));
+    const text = await rewrite();
     expect((await maps.get("large")).data?.text === text).toBe(true);
     expect(cluster.state.pid).toBe(pid);
   },
