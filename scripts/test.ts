@@ -7,6 +7,7 @@ import { kubectl135Directory, root } from "../test/e2e/support/tools.ts";
 import { chooseFiles } from "./tests/choose.ts";
 import { coverageTable, formatLcov, mergeLcov } from "./tests/coverage.ts";
 import { fail, readFlags } from "./tests/flags.ts";
+import { giveBack } from "./tests/give-back.ts";
 import { type Outcome, watch } from "./tests/job.ts";
 import { Journal } from "./tests/journal.ts";
 import { updatedTimings } from "./tests/measured.ts";
@@ -29,6 +30,7 @@ import { readTimings, writeTimings } from "./tests/timings.ts";
 const FIXED_SEED = "284492486";
 
 const flags = readFlags();
+process.on("exit", () => giveBack(root));
 const isRoot = process.getuid?.() === 0;
 const slots = slotsFor(flags.jobs === undefined ? undefined : Number(flags.jobs));
 const timings = readTimings();
