@@ -145,6 +145,17 @@ test("says why a claim cannot be allocated on each node, including a claim from 
   expect(out).toContain("fits 1 of 2 nodes; the best is large");
   expect(out).toContain("DynamicResources: request r of claim db-");
   expect(out).toContain("wants 1 and can have 0: 1 excluded by its selectors (1 device is here)");
+
+  const finished = { ...pods, namespace: "default", name: "db" };
+  await api.create(
+    { ...pods, namespace: "default" },
+    { ...pod, spec: { ...pod.spec, nodeName: "large" } },
+  );
+  const resourceClaimStatuses = [{ name: "data", resourceClaimName: "db-data-deleted" }];
+  await api.patch({ ...finished, subresource: "status" }, "merge", {
+    status: { phase: "Succeeded", resourceClaimStatuses },
+  });
+  expect((await explain("db")).out).toContain("fits 1 of 2 nodes; the best is large");
 });
 
 test("explains a workload's pod from a file without creating it", async () => {

@@ -1,6 +1,7 @@
 // Simulates the claims that a pod's templates would generate, for explaining a pod.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
+import { isTerminal } from "../../api/rules/pods.ts";
 import { ignoreNotFound } from "../../api/status.ts";
 import { resourceClaimTemplates } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
@@ -18,7 +19,9 @@ export async function withGeneratedClaims(
   api: ApiTransport,
 ): Promise<{ pod: core.Pod; claims: Lister<Claim> }> {
   const { namespace, name, uid = "" } = pod.metadata;
-  const known = new Set(pod.status?.resourceClaimStatuses?.map((s) => s.name));
+  // The claims of a finished pod are deleted, though its status still names them.
+  const existing = isTerminal(pod) ? [] : (pod.status?.resourceClaimStatuses ?? []);
+  const known = new Set(existing.map((s) => s.name));
   const generated = new Map<string, Claim>();
   const statuses: core.PodResourceClaimStatus[] = [];
   for (const { name: podClaimName, resourceClaimTemplateName: template } of pod.spec
@@ -37,7 +40,7 @@ export async function withGeneratedClaims(
     statuses.push({ name: podClaimName, resourceClaimName: claim });
   }
   if (generated.size === 0) return { pod, claims };
-  const resourceClaimStatuses = [...(pod.status?.resourceClaimStatuses ?? []), ...statuses];
+  const resourceClaimStatuses = [...existing, ...statuses];
   return {
     pod: { ...pod, status: { ...pod.status, resourceClaimStatuses } },
     claims: {
