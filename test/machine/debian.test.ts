@@ -105,16 +105,20 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
         kernelArgs: ["cgroup_disable=memory"],
         forwardedPorts: [registry.port],
       });
+    const INSTALL = "install up --allow-unenforced-limits";
     // It is still on if only these tests were selected.
     beforeAll(() => vm.powerOff().then(boot));
 
-    test("kubun install starts a cluster, and pods with a memory limit run", async () => {
+    test("kubun install starts a cluster only if it may ignore limits, and pods with one then run", async () => {
       expect(
         await vm.root(
           "grep -ow avx /proc/cpuinfo || true; grep -ow memory /sys/fs/cgroup/cgroup.controllers || true",
         ),
       ).toBe("");
-      await vm.user("sudo bin/kubun install");
+      expect(await vm.user("sudo bin/kubun install 2>&1 || true")).toContain(
+        "no memory controller",
+      );
+      await vm.user(`sudo bin/kubun ${INSTALL}`);
       expect(await withService(RUN_HELLO)).toMatch(HELLO_TWICE);
       expect(
         await withService(askFromPod(registry, { resources: { limits: { memory: "64Mi" } } })),
@@ -168,7 +172,7 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
       const state = () =>
         vm.root("cat /etc/kubun/up.yaml; pgrep -x conmon; systemctl is-active kubun");
       const before = await state();
-      expect(await vm.root("kubun install up --service-cidr 10.77.0.0/16 2>&1 || true")).toContain(
+      expect(await vm.root(`kubun ${INSTALL} --service-cidr 10.77.0.0/16 2>&1 || true`)).toContain(
         "which can't change",
       );
       await vm.root(
@@ -176,7 +180,7 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
       );
       const failing =
         "--apiserver-arg audit-policy-file=/run/policy.json --apiserver-arg audit-log-path=/proc/nope/a.log";
-      expect(await vm.root(`kubun install up ${failing} 2>&1 || true`)).toMatch(
+      expect(await vm.root(`kubun ${INSTALL} ${failing} 2>&1 || true`)).toMatch(
         /\/proc\/nope.*was restored and is running/s,
       );
       expect(await state()).toBe(before);
