@@ -230,12 +230,23 @@ function upgradeTests(released: string, flags: readonly string[]): void {
 
   test("every object keeps its content", expectEveryObject);
 
-  test("no container was restarted, and a Job that is done is not run again", async () => {
+  // 0.1.0 hashed a container's spec in another way, so the kubelet takes it for changed.
+  const restartsOnce = released === "b3dfc06";
+  const outcome = restartsOnce
+    ? "each running container restarts once"
+    : "no container was restarted";
+
+  test(`${outcome}, and a Job that is done is not run again`, async () => {
     await until(
       "both nodes",
       async () => (await cluster.kubectl(["get", "nodes"])).match(/ Ready /g)?.length === 2,
     );
-    expect(await running()).toEqual(pods);
+    if (!restartsOnce) return expect(await running()).toEqual(pods);
+    const restarted = [expect.any(String), 1, { running: expect.anything() }];
+    const expected = pods.map((pod) =>
+      pod.phase === "Running" ? { ...pod, containers: [restarted] } : pod,
+    );
+    await eventually(async () => expect(await running()).toEqual(expected));
   });
 
   if (released === "e3175e433")
