@@ -59,12 +59,14 @@ howTo("put a security team's tier before the others", async ({ lab, web, client,
 });
 
 howTo(
-  "apply a policy with kubectl before its tier",
+  "apply a policy with kubectl, after its tier",
   async ({ lab, web, client }) => {
-    await lab.kubectl(
-      "apply -f -",
-      policy("early", { tier: "later", selector, ingress: [allowPort(81)] }),
+    const early = policy("early", { tier: "later", selector, ingress: [allowPort(81)] });
+    expect(await failureOf(lab.kubectl("apply -f -", early))).toContain(
+      "tier later does not exist",
     );
+    await lab.kubectl("apply -f -", calico("Tier", "later", { order: 100 }));
+    await lab.kubectl("apply -f -", early);
     await expectTraffic({ open: [[client, web, 81]], closed: [[client, web]] });
   },
   ["kubernetes"],

@@ -211,9 +211,8 @@ ${fileOf([object("v1/Service", "a", { spec: { type: "ExternalName", externalName
 });
 
 test.each([
-  [1, 'from "2.4" to "2.5"', tiered("{{ .Chart.AppVersion }}")],
+  ['from "2.4" to "2.5"', tiered("{{ .Chart.AppVersion }}")],
   [
-    0,
     "must be no more than 52 characters",
     [
       object("batch/v1/CronJob", "{{ .Release.Name }}-nightly-database-maintenance", {
@@ -222,7 +221,6 @@ test.each([
     ],
   ],
   [
-    0,
     "in the namespace default, and the input has it in elsewhere",
     [
       object("v1/ServiceAccount", "web"),
@@ -233,13 +231,13 @@ test.each([
     ],
   ],
 ])(
-  "the next appVersion, a long name and another namespace give %d and %j, and fail a change",
-  async (code, text, objects) => {
+  "the next appVersion, a long name and another namespace fail with %j, also in a change",
+  async (text, objects) => {
     using project = new Project({
       ...chart("web", objects, { appVersion: "2.4" }),
       ...chart("old/web", [secret("a")]),
     });
-    expect(await project.check(["web"])).toMatchObject(printing(code, text));
+    expect(await project.check(["web"])).toMatchObject(printing(1, text));
     expect(await project.check(["web", "--base=old/web"])).toMatchObject(printing(1, text));
   },
 );
