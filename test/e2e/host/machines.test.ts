@@ -229,20 +229,21 @@ describe("machines", () => {
       "add chain inet firewalld last { type filter hook forward priority 10; policy drop; }",
     );
     const there = "until nft list chain inet firewalld last 2>/dev/null; do sleep 0.05; done";
+    await using cluster = await TestCluster.up([], { machine });
+    const down = () => cluster.kubun(["down", `--data-dir=${cluster.dataDir}`]);
+    await down();
     await machine.serve([
       "sh",
       "-c",
       `tail -f -n +1 /run/commands | nft -i >/dev/null & ${there}; wait`,
     ]);
-    await using cluster = await TestCluster.up([], { machine });
-    const again = async () => {
-      await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`]);
-      return cluster.start();
-    };
     const link = `kb-${cluster.state.id}`;
-    expect(await again()).toContain(
-      `is owned by another program: run 'firewall-cmd --permanent --zone=trusted --add-interface=${link} && firewall-cmd --reload'`,
-    );
+    expect(await cluster.kubun(["up", "--detach", ...cluster.flags])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(
+        `is owned by another program: run 'firewall-cmd --permanent --zone=trusted --add-interface=${link} && firewall-cmd --reload'`,
+      ),
+    });
     const status = await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`]);
     expect([status.code, status.stdout]).toEqual([
       1,
@@ -256,7 +257,8 @@ describe("machines", () => {
     await until("the rule", async () =>
       (await machine.ok(["nft", "list", "ruleset"])).includes(`iifname "${link}" accept`),
     );
-    expect(await again()).not.toContain("firewall");
+    await down();
+    expect(await cluster.start()).not.toContain("firewall");
   });
 
   test("doctor reports what a machine lacks, what up will do there, and whether it can", async () => {

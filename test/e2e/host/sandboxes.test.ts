@@ -327,19 +327,20 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
   });
 
   test.each([
-    ["without nftables", "no-nftables", "true"],
-    ["without nftables and with read-only cgroup v2", "neither", READ_ONLY_V2],
+    ["without nftables", "no-nftables", "true", ""],
+    ["without nftables and with read-only cgroup v2", "neither", READ_ONLY_V2, NO_LIMITS],
     [
       "without nftables and with a read-only /proc/sys",
       "no-nft-sysctls",
       `${FORWARDING}; ${READ_ONLY_SYSCTLS}`,
+      "",
     ],
-  ])("%s runs pods, and leaves nothing", async (_, name, restrict) => {
+  ])("%s runs pods, and leaves nothing", async (_, name, restrict, flags) => {
     const shell = new Shell(await network.host(name));
     shell.host.install([...WITHOUT_NFTABLES, ...program]);
     await shell.run(restrict);
     const before = await shell.state();
-    expect(await shell.run("kubun up --detach")).toContain("userspace");
+    expect(await shell.run(`kubun up --detach ${flags}`)).toContain("userspace");
     await expectWorkingCluster(shell);
     await shell.run("kubun down --purge --grace-period 0");
     await shell.isAgain(before);
