@@ -22,6 +22,7 @@ import { renewedFiles } from "../../../src/client/operator/certificates.ts";
 import { certificatesIn } from "../../../src/platform/crypto/certificate.ts";
 import { EARLIER_GUIDE } from "../../../src/testing/guide-files.ts";
 import { lacks } from "../../../src/testing/needs.ts";
+import { eventually } from "../../../src/testing/until.ts";
 import { ok, TestCluster, until } from "../support/cluster.ts";
 import { ComponentCluster } from "../support/components.ts";
 import { saveGuideProject } from "../support/guide-operator.ts";
@@ -145,14 +146,14 @@ async function live(platform: Platform): Promise<void> {
   });
   await expect(admin.in(v1).list()).rejects.toThrow();
 
-  await until("the leader's metrics", async () => {
+  await eventually(async () => {
+    // The API server may have sent the earlier writes to the old pod, on a connection that it kept.
+    await admin.in(v2).patch("hi", "merge", { spec: { text: crypto.randomUUID() } });
     const { items } = await admin.in("v1/Pod").list({ labelSelector: `app=${NAME}` });
     using forward = await portForward(admin, items[0]!.metadata.name, 8080);
     const metrics = await ok(["curl", "-sS", `http://127.0.0.1:${forward.localPort}/metrics`]);
-    return (
-      metrics.includes(`leader_election_master_status{name="${NAME}"} 1`) &&
-      metrics.includes('controller_runtime_webhook_requests_total{code="200"')
-    );
+    expect(metrics).toContain(`leader_election_master_status{name="${NAME}"} 1`);
+    expect(metrics).toContain('controller_runtime_webhook_requests_total{code="200"');
   });
   expect(await platform.kubectl(["logs", `deployment/${NAME}`])).not.toContain("forbidden");
   await admin.in(v2).delete("quiet");
