@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { UNINITIALIZED_TAINT } from "../../../src/api/rules/well-known.ts";
 import type { HealthReport } from "../../../src/cluster/health/examine.ts";
 import { type Problem, type ProblemCode, problem } from "../../../src/cluster/model/problems.ts";
 import { setTargetCluster } from "../../../src/cluster/model/remedy.ts";
@@ -143,7 +144,15 @@ const cases: Record<ProblemCode, Case> = {
       await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     },
   },
-  NodesUninitialized: {},
+  NodesUninitialized: {
+    cause: () =>
+      cluster.kubectl([
+        "taint",
+        "node",
+        cluster.state.nodeName,
+        `${UNINITIALIZED_TAINT}:NoSchedule`,
+      ]),
+  },
   AllNodesCordoned: { cause: () => cluster.kubectl(["cordon", cluster.state.nodeName]) },
   StoreDamaged: { cause: damageLog, commands: 2 },
   StoreLogMissing: { cause: () => remove("etcd/wal"), commands: 3 },

@@ -24,9 +24,10 @@ import { addUser, userCommand } from "../support/ordinary-user.ts";
  * machine.
  */
 const GUARD = `
-  mkdir /run/etc /run/etc.work
-  mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc.work overlay /etc
-  mount -t tmpfs tmpfs /opt`;
+  for dir in etc opt; do
+    mkdir /run/$dir /run/$dir.work
+    mount -t overlay -o lowerdir=/$dir,upperdir=/run/$dir,workdir=/run/$dir.work overlay /$dir
+  done`;
 
 const BUILD_BOX = `mkdir box; cp $(command -v busybox) box; printf 'FROM scratch\\nCOPY busybox /' >box/Dockerfile
   kubun image build box -t box:local`;
