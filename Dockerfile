@@ -6,7 +6,7 @@
 # Debian 13.
 ARG BASE=docker.io/library/debian:13-slim
 # Any image with glibc, Node.js and npm.
-ARG BUILD_BASE=docker.io/library/node:24-trixie-slim
+ARG BUILD_BASE=docker.io/library/node:26-trixie-slim
 
 # For the other architecture, Bun compiles to bytecode, so this stage needs no emulation.
 FROM --platform=$BUILDPLATFORM $BUILD_BASE AS compiled

@@ -13,10 +13,6 @@ import { buildWeb, webExports } from "./bundles/web-build.ts";
 
 const root = join(import.meta.dirname, "..");
 
-/** Node.js 20 lacks Promise.withResolvers, and a library must not add it to its user's globals. */
-const WITH_RESOLVERS =
-  "const __withResolvers = () => { const r = {}; r.promise = new Promise((a, b) => { r.resolve = a; r.reject = b; }); return r; };";
-
 /**
  * Jest 29's sandbox lacks these symbols of Node.js, without which `await using` cannot dispose of a
  * cluster.
@@ -27,7 +23,6 @@ const DISPOSE_SYMBOLS =
 const define = {
   "globalThis.kubunLibraryDirectory": "__directory",
   "import.meta.dirname": "__directory",
-  "Promise.withResolvers": "__withResolvers",
 };
 
 /**
@@ -48,7 +43,7 @@ async function compileJavaScript(outdir: string): Promise<void> {
     naming: { entry: "[dir]/[name].js", chunk: "[name]-[hash].js" },
     define,
     // Jest 29 defines only import.meta.url.
-    banner: `const __directory = import.meta.dirname ?? (import.meta.url && decodeURIComponent(new URL(".", import.meta.url).pathname));\n${WITH_RESOLVERS}\n${DISPOSE_SYMBOLS}`,
+    banner: `const __directory = import.meta.dirname ?? (import.meta.url && decodeURIComponent(new URL(".", import.meta.url).pathname));\n${DISPOSE_SYMBOLS}`,
     plugins: [withoutPages],
   });
 }
@@ -81,7 +76,7 @@ async function compileCommonJs(outdir: string): Promise<void> {
     format: "cjs",
     packages: "external",
     define: { ...define, "import.meta.url": "__url" },
-    banner: `const __directory = __dirname, __url = require("node:url").pathToFileURL(__filename).href;\n${WITH_RESOLVERS}\n${DISPOSE_SYMBOLS}`,
+    banner: `const __directory = __dirname, __url = require("node:url").pathToFileURL(__filename).href;\n${DISPOSE_SYMBOLS}`,
     plugins: [withoutPages, withoutControlPlane],
   });
   await Bun.write(join(outdir, "all.cjs"), outputs[0]!);

@@ -15,7 +15,7 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: actions/setup-go@v7
-        with: { go-version: stable, cache: false }
+        with: { go-version: "1.27", cache: false }
       - run: go install sigs.k8s.io/hydrophone@v0.7.0
       - run: |
           scripts/run build

@@ -103,7 +103,7 @@ jobs:
         with: { pattern: images-*, merge-multiple: true, path: dist/images }
       - run: scripts/run install
       - uses: actions/setup-node@v7
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         env: { TOKEN: "${{ github.token }}" }
       - run: bin/bun scripts/publishing/publish.ts package

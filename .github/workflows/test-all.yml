@@ -19,9 +19,6 @@ jobs:
       - uses: actions/checkout@v7
         # The tests take programs and clusters from earlier commits.
         with: { fetch-depth: 0, persist-credentials: false }
-      # For client-go and kubectl of the newest Kubernetes version.
-      - uses: actions/setup-go@v7
-        with: { go-version: stable, cache: false }
       - uses: ./.github/actions/test-machine
       - run: sudo env "PATH=$PATH" npm run test:all -- --part "$PART"
         working-directory: /srv/kubun

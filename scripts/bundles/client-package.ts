@@ -59,6 +59,7 @@ export async function writeClientPackage(
     license: manifest.license,
     repository,
     type: "module",
+    engines: manifest.engines,
     exports: {
       ".": compiledExport("./client"),
       "./client": compiledExport("./client"),

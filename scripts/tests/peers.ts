@@ -58,7 +58,6 @@ export const peers = {
   minio: () => fetchFromCondaForge("minio"),
   nodejs: () => fetchFromCondaForge("nodejs"),
   "oauth2-proxy": () => fetchFromCondaForge("oauth2-proxy"),
-  "oldest-nodejs": () => fetchFromCondaForge("oldest-nodejs"),
   openrc: tools.openRcFiles,
   pepr: tools.pepr,
   pyjwt: tools.pyJwt,

@@ -8,7 +8,6 @@ import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { badRequest, type Status, StatusError } from "../api/status.ts";
 import { FETCH_BUDGET, type FetchOptions } from "../platform/http/request.ts";
 import { requestError } from "../platform/http/request-error.ts";
-import { isBun } from "../platform/runtime/name.ts";
 import { streamChunks } from "../platform/stream-chunks.ts";
 import { type Clock, MAX_TIMER_DELAY, realClock, wait } from "../platform/time/clock.ts";
 import { unlessAborted } from "../platform/time/wait.ts";
@@ -254,7 +253,11 @@ export class HttpTransport implements ApiTransport {
     signal: AbortSignal,
   ): AsyncIterable<WatchEvent<T>> {
     const limit = options.timeoutSeconds
-      ? [timeoutSignal(Math.min(options.timeoutSeconds * 1000 + WATCH_GRACE, MAX_TIMER_DELAY))]
+      ? [
+          AbortSignal.timeout(
+            Math.min(options.timeoutSeconds * 1000 + WATCH_GRACE, MAX_TIMER_DELAY),
+          ),
+        ]
       : [];
     const stop = AbortSignal.any([signal, this.#closed.signal, ...limit]);
     const { labelSelector, fieldSelector, shardSelector } = options;
@@ -355,7 +358,7 @@ export class HttpTransport implements ApiTransport {
     freeze = true,
     accept?: string,
   ): Promise<T> {
-    const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
+    const signal = AbortSignal.any([AbortSignal.timeout(this.#timeout), this.#closed.signal]);
     const response = await this.#send(method, path, body, contentType, signal, true, accept);
     const value = (await this.#decode(await refusePage(response).text())) as T;
     return freeze ? deepFreeze(value) : value;
@@ -389,7 +392,7 @@ export class HttpTransport implements ApiTransport {
   #encodeWithStoredIntegers(target: Target & { name: string }, change: unknown): Promise<string> {
     return encodeWithStoredIntegers(change, async () => {
       const path = pathOf({ ...target, subresource: undefined });
-      const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
+      const signal = AbortSignal.any([AbortSignal.timeout(this.#timeout), this.#closed.signal]);
       return (await this.send({ method: "GET", path, signal })).text();
     });
   }
@@ -463,16 +466,6 @@ function refusePage(response: Response): Response {
   if (!response.headers.get("content-type")?.startsWith("text/html")) return response;
   response.body?.cancel().catch(() => undefined);
   throw new Error("the response is a web page; check the server's URL, and any proxy before it");
-}
-
-/**
- * Like `AbortSignal.timeout`. Node.js 20 garbage collects a timeout that only `AbortSignal.any`
- * refers to, unless it has a listener.
- */
-function timeoutSignal(ms: number): AbortSignal {
-  const signal = AbortSignal.timeout(ms);
-  if (!isBun) signal.addEventListener("abort", () => {}, { once: true });
-  return signal;
 }
 
 const acceptFor = ({ metadataOnly }: Target, verb: "list" | "watch"): string | undefined =>

@@ -53,7 +53,7 @@ const errorClasses: Record<string, ErrorConstructor> = { RangeError, TypeError, 
 export const decodeError = ({ name, message, status }: EncodedError): Error =>
   status ? new StatusError(status) : new (errorClasses[name] ?? Error)(message);
 
-// Node.js 20 can neither write nor read a JSON number above 2^53 exactly. So a BigInt travels as
+// A JSON number would not tell a BigInt from a number of the same value. So a BigInt travels as
 // a string that begins with NUL, and a string that begins with NUL is escaped with a second NUL.
 const MARK = "\0";
 

@@ -5,10 +5,9 @@
 // integer gets a hidden `toJSON`.
 import { deepFreeze, setKey } from "../api/equal.ts";
 import type { ApiTransport, Target, WatchOptions } from "../client/transport.ts";
+import { rawInteger } from "../platform/bigint-json.ts";
 
 type Composite = Record<string, unknown>;
-
-const { rawJSON } = JSON as { rawJSON?(text: string): unknown };
 
 const shallowCopy = (value: Composite): Composite =>
   Array.isArray(value) ? (value.slice() as unknown as Composite) : { ...value };
@@ -16,7 +15,7 @@ const shallowCopy = (value: Composite): Composite =>
 function toJSON(this: Composite): Composite {
   const copy = shallowCopy(this);
   for (const key in copy)
-    if (typeof copy[key] === "bigint") setKey(copy, key, rawJSON!(String(copy[key])));
+    if (typeof copy[key] === "bigint") setKey(copy, key, rawInteger(copy[key]));
   return copy;
 }
 
@@ -55,9 +54,7 @@ export const withJsonBodies = (transport: ApiTransport): ApiTransport => ({
   patch: (target, type, patch, options) => transport.patch(target, type, asJson(patch), options),
 });
 
-/** Has no effect on Node.js 20, whose JSON.stringify cannot write such an integer. */
 export function withSerializableIntegers(transport: ApiTransport): ApiTransport {
-  if (!rawJSON) return transport;
   return {
     get: async (...request) => serializable(await transport.get(...request)),
     list: async (...request) => serializable(await transport.list(...request)),

@@ -1,5 +1,14 @@
-// JSON with integers that a double would round. It needs neither JSON.rawJSON, which Node.js 20
-// lacks, nor a change to any global.
+// JSON with integers that a double would round.
+
+/** A value that JSON.stringify writes as this integer. */
+export const rawInteger = (integer: bigint): unknown =>
+  (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON(String(integer));
+
+/** Reads `this[key]`, because the value has already passed through any `toJSON`. */
+function replaceBigInt(this: Record<string, unknown>, key: string, afterToJson: unknown): unknown {
+  const original = this[key];
+  return typeof original === "bigint" ? rawInteger(original) : afterToJson;
+}
 
 /**
  * Like JSON.stringify, but writes a BigInt as a plain number, even if the program has defined
@@ -15,13 +24,5 @@ export function stringifyJson(value: unknown, indent?: number): string {
       if (!(error instanceof TypeError)) throw error;
     }
   }
-  // Each BigInt is written as a marked string first. The mark is random, so that no string of the
-  // value can pass for one.
-  const mark = `bigint${Math.random().toString(36).slice(2)}${Math.random().toString(36).slice(2)}:`;
-  function markBigInt(this: Record<string, unknown>, key: string, afterToJson: unknown): unknown {
-    const original = this[key];
-    return typeof original === "bigint" ? `${mark}${original}` : afterToJson;
-  }
-  const marked: string | undefined = JSON.stringify(value, markBigInt, indent);
-  return marked?.replace(new RegExp(`"${mark}(-?\\d+)"`, "g"), "$1");
+  return JSON.stringify(value, replaceBigInt, indent);
 }

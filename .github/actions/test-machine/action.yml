@@ -3,6 +3,10 @@ description: Installs what the test runner cannot, and copies the checkout to /s
 runs:
   using: composite
   steps:
+    - uses: actions/setup-node@v7
+      with: { node-version: 26, package-manager-cache: false }
+    - uses: actions/setup-go@v7
+      with: { go-version: "1.27", cache: false }
     - name: Install micromamba, which downloads the tests' peers
       shell: bash
       run: |

@@ -55,38 +55,13 @@ const LONG_INTEGER = /\d{16}(?![\da-zA-Z"])/;
 /** Whether a JSON text may have an integer beyond 2^53. */
 const hasLongInteger = (text: string): boolean => LONG_INTEGER.test(text);
 
-/** The offset after the string that starts at `start`. */
-function endOfString(text: string, start: number): number {
-  let at = start + 1;
-  while (text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
-  return at + 1;
-}
+/** An int64 has at most 19 digits. */
+const LONG_INTEGER_SOURCE = /^-?\d{16,19}$/;
 
-/** Turns the long integers of a valid JSON text into strings. */
-function quoteLongIntegers(text: string): string {
-  const token = /"|-?\d[\d.eE+-]*/g;
-  let quoted = "";
-  let copied = 0;
-  for (let match = token.exec(text); match; match = token.exec(text)) {
-    if (match[0] === '"') token.lastIndex = endOfString(text, match.index);
-    // An int64 has at most 19 digits.
-    else if (/^-?\d{16,19}$/.test(match[0])) {
-      quoted += `${text.slice(copied, match.index)}"${match[0]}"`;
-      copied = token.lastIndex;
-    }
-  }
-  return quoted + text.slice(copied);
-}
-
-/** Takes the digits of each number of `rounded` that is a string in `quoted`. */
-function withExactIntegers(rounded: unknown, quoted: unknown): unknown {
-  if (typeof rounded === "number" && typeof quoted === "string")
-    return untypedInteger(BigInt(quoted));
-  if (typeof rounded !== "object" || rounded === null) return rounded;
-  const members = rounded as Record<string, unknown>;
-  for (const key in members)
-    setKey(members, key, withExactIntegers(members[key], (quoted as typeof members)[key]));
-  return rounded;
+function reviveLongInteger(_key: string, value: unknown, context?: { source: string }): unknown {
+  return typeof value === "number" && LONG_INTEGER_SOURCE.test(context!.source)
+    ? untypedInteger(BigInt(context!.source))
+    : value;
 }
 
 export interface LongIntegerReport {
@@ -97,25 +72,18 @@ export interface LongIntegerReport {
   readonly hasLongIntegers: boolean;
 }
 
-function parseRounded(text: string): unknown {
+/** Like JSON.parse, but an int64 beyond 2^53 becomes a BigInt. */
+export function parseJsonWithReport(text: string): { value: unknown } & LongIntegerReport {
+  const hasLongIntegers = hasLongInteger(text);
   try {
-    return JSON.parse(text);
+    // A reviver makes parsing several times slower.
+    const value: unknown = hasLongIntegers ? JSON.parse(text, reviveLongInteger) : JSON.parse(text);
+    return { value, hasLongIntegers };
   } catch {
     // The engine's message quotes the text, which may be a Secret's.
     scanJson(text);
     throw new JsonSyntaxError("invalid JSON", 0);
   }
-}
-
-/**
- * Like JSON.parse, but an int64 beyond 2^53 becomes a BigInt. A reviver could not do this on
- * Node.js 20, which hides the source text.
- */
-export function parseJsonWithReport(text: string): { value: unknown } & LongIntegerReport {
-  const rounded = parseRounded(text);
-  if (!hasLongInteger(text)) return { value: rounded, hasLongIntegers: false };
-  const quoted: unknown = JSON.parse(quoteLongIntegers(text));
-  return { value: withExactIntegers(rounded, quoted), hasLongIntegers: true };
 }
 
 /** The value of {@link parseJsonWithReport}. */

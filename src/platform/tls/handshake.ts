@@ -43,10 +43,7 @@ function listOf(first: LinkedCertificate | null | undefined): PresentedChain {
   return Array.from(seen, ({ raw }) => raw!);
 }
 
-/**
- * On Node.js, getPeerCertificate leaves out intermediates that are out of order. The other method
- * has them, but comes last, because Node.js 20 forgets the certificates in it.
- */
+/** On Node.js, getPeerCertificate leaves out intermediates that are out of order. */
 function presentedOnNode(socket: SecureSocket): PresentedChain {
   const linked = listOf(socket.getPeerCertificate(true));
   return [...linked, ...listOf(socket.getPeerX509Certificate?.()).slice(1)];

@@ -1,7 +1,7 @@
 // kubun/web, as package.json exports it, in workerd, `wrangler dev` and Deno, with kubectl and Helm
 // as clients.
 //
-// @peers helm kubectl-1.35 deno workerd wrangler nodejs
+// @peers helm kubectl-1.35 deno workerd wrangler
 // @not-on-deno it starts no kubun program
 // @long
 // @reads src/library/ src/store/persistence/ scripts/bundles/web- examples/web/
@@ -24,7 +24,7 @@ import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { eventually } from "../../../src/testing/until.ts";
 import { ok, until } from "../support/cluster.ts";
-import { helm, kubectl135, nodeJsDirectory, root, wrangler } from "../support/tools.ts";
+import { helm, kubectl135, root, wrangler } from "../support/tools.ts";
 import { serveInDeno, serveInWorkerd, workerdMemory } from "../support/web-runtimes.ts";
 
 const TOKEN = "admin-token";
@@ -219,7 +219,7 @@ function copyClone(): string {
   return join(clone, "examples/web");
 }
 
-test.skipIf(lacks(join(nodeJsDirectory, "bin/node")))(
+test.skipIf(lacks("node"))(
   "the example's own wrangler command serves watches, for kubectl and Helm",
   async () => {
     const cwd = copyClone();
@@ -234,7 +234,7 @@ test.skipIf(lacks(join(nodeJsDirectory, "bin/node")))(
     };
     const shell = {
       HOME: dir,
-      PATH: [join(nodeJsDirectory, "bin"), dirname(kubectl135()), process.env.PATH].join(":"),
+      PATH: [dirname(kubectl135()), process.env.PATH].join(":"),
     };
     // In a PID namespace, killing the first process ends all of wrangler's. Each test file has its
     // own network, so the port is free.

@@ -2,7 +2,7 @@
 // the repository, packages and Bun.
 //
 // @needs network
-// @peers deno oldest-nodejs
+// @peers deno
 // @slow-peers nodejs
 // @not-on-deno it tests the executable and its packaging
 // @long
@@ -30,11 +30,10 @@ import { noticesOf } from "../../../src/cmd/executable/notices.ts";
 import { exhaustive, lacks, type Need, unmet } from "../../../src/testing/needs.ts";
 import { copyCheckout } from "../support/checkout.ts";
 import { ok, run, TestCluster, until } from "../support/cluster.ts";
-import { condaDirectory } from "../support/conda-forge.ts";
 import { visitConsole } from "../support/console.ts";
 import { machineState } from "../support/machine.ts";
 import { OwnMachine } from "../support/own-machine.ts";
-import { deno, kubectlOnPath, nodeJsDirectory, root } from "../support/tools.ts";
+import { deno, kubectlOnPath, root } from "../support/tools.ts";
 import { checkViteProject } from "../support/vite-project.ts";
 
 // Each test installs packages and compiles kubun, beside other tests that have priority.
@@ -159,10 +158,6 @@ async function runExample(
   expect(left.filter((name) => name.includes(id))).toEqual([]);
 }
 
-/** Built-ins that Node.js 20 lacks. An error path that no scenario takes may call one. */
-const AFTER_NODE_20 =
-  /.*(\b(Map|Object)\.groupBy|Array\.fromAsync|Promise\.try\b|RegExp\.escape|Error\.isError|Iterator\.from|new \w*DisposableStack|\.(union|intersection|difference|isSubsetOf|toBase64|toHex)\(|\.(keys|values|entries)\(\)\.(map|flatMap|filter|find|some|every|take|reduce|forEach|toArray)\().*/g;
-
 const tsc = join(root, "node_modules/.bin/tsc");
 
 /** Makes a directory a project with the tests of testdata/library. */
@@ -181,12 +176,9 @@ async function addLibraryTests(dir: string): Promise<void> {
 async function useOnNode(dir: string): Promise<void> {
   await addLibraryTests(dir);
   await ok([tsc, "-p", "."], { cwd: dir });
-  for (const node of ["node", join(condaDirectory("oldest-nodejs"), "bin/node")])
-    expect(await ok([node, "--test-reporter=tap", "node.mjs"], { cwd: dir })).toMatch(
-      /^# pass [1-9]/m,
-    );
-  const bundle = readFileSync(join(dir, "node_modules/kubun/dist/lib/all.cjs"), "utf8");
-  expect(bundle.match(AFTER_NODE_20)).toBeNull();
+  expect(await ok(["node", "--test-reporter=tap", "node.mjs"], { cwd: dir })).toMatch(
+    /^# pass [1-9]/m,
+  );
   await using program = Bun.spawn(["node", "killed.mjs"], { cwd: dir, stdout: "pipe" });
   const kubeconfig = new TextDecoder()
     .decode((await program.stdout.getReader().read()).value)
@@ -201,10 +193,7 @@ async function useOnNode(dir: string): Promise<void> {
 }
 
 /** npm 12 refuses git URLs and install scripts unless they are allowed. */
-const npm12 = [
-  ...["env", `PATH=${nodeJsDirectory}/bin:${process.env.PATH}`],
-  ...["npx", "--yes", "npm@12.2.3"],
-];
+const npm12 = ["npx", "--yes", "npm@12.2.3"];
 
 const sources: { title: string; install: string[]; start: string[]; needs?: Need[] }[] = [
   {
@@ -276,7 +265,7 @@ for (const { title, install, start, needs = [] } of sources)
 /** `options` are those of a second `tsc`, with the types of the runtime. */
 const projects: Record<string, () => { install: string[]; options?: object; test: string[] }> = {
   vitest: () => ({
-    install: ["npm", "install", file, "vitest@3.2.4", "@types/node@20.19.9"],
+    install: ["npm", "install", file, "vitest@5.1.2", "@types/node@26.6.13"],
     // The declarations of vitest conflict with those of chai. The first `tsc` has checked ours.
     options: { types: ["node"], lib: ["es2022", "dom"], skipLibCheck: true },
     test: ["npx", "vitest", "run", "vitest.spec.ts"],
@@ -318,7 +307,7 @@ for (const [name, project] of Object.entries(projects))
     },
   );
 
-test.skipIf(lacks(exhaustive)).each(["29.7.0", "30.2.0"])(
+test.skipIf(lacks(exhaustive)).each(["29.7.0", "30.5.2"])(
   "a fresh project passes its tests with Jest %s",
   async (version) => {
     const dir = join(scratch, `project-jest-${version}`);

@@ -8,8 +8,6 @@ export const condaPackages = {
   grpcurl: "grpcurl=1.9.3",
   minio: "minio-server=2025.01.20.14.49.07",
   nodejs: "nodejs=26.10.0",
-  // The manual names 20.16, which conda-forge has skipped.
-  "oldest-nodejs": "nodejs=20.17.0",
   "oauth2-proxy": "oauth2-proxy=7.15.1",
   traefik: "traefik=3.7.1",
   upstream: "kubernetes-server=1.34.3",
