@@ -36,7 +36,10 @@ async function buildJava(project: string, mainClass: string): Promise<void> {
     ["mvn", "--batch-mode", "--quiet", COPY_DEPENDENCIES, `-DoutputDirectory=${directory}`],
     options,
   );
-  await ok(["javac", "-cp", classPath(project), "-d", directory, `${mainClass}.java`], options);
+  await ok(
+    ["javac", "--release=25", "-cp", classPath(project), "-d", directory, `${mainClass}.java`],
+    options,
+  );
 }
 
 async function buildRustClient(): Promise<void> {
