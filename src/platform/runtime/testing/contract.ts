@@ -261,6 +261,7 @@ const processes = {
   },
 
   async "a signal ends a child with 128 plus its number"() {
+    assert.equal(runtime.spawnSync(["/bin/sh", "-c", "kill -KILL $$"], {}).code, 137);
     const child = runtime.spawn(["sleep", "600"], piped);
     child.kill("SIGTERM");
     assert.equal(await child.exited, 143);

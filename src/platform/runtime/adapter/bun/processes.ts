@@ -13,6 +13,9 @@ const inputOf = (sink: Bun.FileSink): Input => ({
   },
 });
 
+const signalNumber = (signal: NodeJS.Signals): number =>
+  process.getBuiltinModule("node:os").constants.signals[signal];
+
 export const bunProcesses: Processes = {
   spawn(argv, options) {
     const child = Bun.spawn([...argv], options);
@@ -29,13 +32,14 @@ export const bunProcesses: Processes = {
   },
 
   spawnSync(argv, env) {
-    const { exitCode, stdout, stderr } = Bun.spawnSync([...argv], {
+    const { exitCode, signalCode, stdout, stderr } = Bun.spawnSync([...argv], {
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",
       env,
     });
-    return { code: exitCode, stdout: stdout.toString(), stderr: stderr.toString() };
+    const code = exitCode ?? 128 + signalNumber(signalCode as NodeJS.Signals);
+    return { code, stdout: stdout.toString(), stderr: stderr.toString() };
   },
 
   spawnInTerminal(argv, data) {
