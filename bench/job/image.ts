@@ -84,7 +84,7 @@ function writeLayer(
   );
   tar.add({ name: `${top}/version`, type: "file", mode: 0o644 }, randomBytes(16));
   let round = 0;
-  for (let left = mebibytes * MIB; left > 0; ) {
+  for (let left = mebibytes * MIB; left > 0;) {
     const { path, size, mode } = source.next().value;
     // One huge file would leave no room for the small ones, which cost the most.
     if (size > (mebibytes * MIB) / 4) continue;

@@ -89,7 +89,7 @@ export class Bare {
   #place(pods: readonly coreV1.Pod[], times?: Float64Array): void {
     for (const pod of pods) this.#enqueue(pod);
     let since = performance.now();
-    for (let next = 0; next < pods.length; ) {
+    for (let next = 0; next < pods.length;) {
       const startedAt = performance.now();
       if (times && startedAt - since > pauseOf(this.#workload)) {
         since = startedAt;

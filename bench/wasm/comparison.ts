@@ -17,7 +17,7 @@ const CALLS_PER_SAMPLE = 8;
  */
 export function bestRate(work: () => number, milliseconds: number): number {
   let best = 0;
-  for (const end = performance.now() + milliseconds; performance.now() < end; ) {
+  for (const end = performance.now() + milliseconds; performance.now() < end;) {
     const startedAt = performance.now();
     let operations = 0;
     for (let i = 0; i < CALLS_PER_SAMPLE; i++) operations += work();

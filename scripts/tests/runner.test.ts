@@ -127,7 +127,7 @@ function outcomeOf(source: string): Outcome {
     return {
       title: job!.title,
       job: job!,
-      exitCode,
+      exitCode: exitCode!,
       seconds: 0,
       cpuSeconds: 0,
       files: results,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copy, deepEqual, deepFreeze, deepFreezeSharing } from "./equal.ts";
 
 test("absent and undefined members are equal, null and absent are not", () => {
@@ -10,8 +10,8 @@ test("absent and undefined members are equal, null and absent are not", () => {
   expect(deepEqual({ a: 1 }, { b: 1 })).toBe(false);
 });
 
-test("a copy is equal, shares nothing, and is not frozen", () => {
-  fc.assert(
+test("a copy is equal, shares nothing, and is not frozen", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const clean = deepFreeze(JSON.parse(JSON.stringify(value)) as unknown);
       const c = copy(clean);
@@ -24,7 +24,7 @@ test("a copy is equal, shares nothing, and is not frozen", () => {
   );
 });
 
-test("values are equal exactly when their sorted JSON is", () => {
+test("values are equal exactly when their sorted JSON is", async () => {
   const sorted = (v: unknown): unknown =>
     Array.isArray(v)
       ? v.map(sorted)
@@ -34,7 +34,7 @@ test("values are equal exactly when their sorted JSON is", () => {
             .map(([k, x]) => [k, sorted(x)])
         : v;
   const small = fc.jsonValue({ maxDepth: 2 }).map((v) => JSON.parse(JSON.stringify(v)) as unknown);
-  fc.assert(
+  await fc.assert(
     fc.property(small, small, (a, b) => {
       expect(deepEqual(a, b)).toBe(
         JSON.stringify([Array.isArray(a), typeof a, sorted(a)]) ===
@@ -70,7 +70,7 @@ test("deepFreezeSharing uses the fallback only for parts that the previous value
   expect(value.status.conditions).toBe(fallback.status.conditions);
 });
 
-test("deepFreezeSharing freezes the whole value and preserves its JSON", () => {
+test("deepFreezeSharing freezes the whole value and preserves its JSON", async () => {
   // Few names and values, so that parts are often equal, or differ only in their order.
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(
@@ -86,7 +86,7 @@ test("deepFreezeSharing freezes the whole value and preserves its JSON", () => {
   }));
   const isFrozen = (v: unknown): boolean =>
     typeof v !== "object" || v === null || (Object.isFrozen(v) && Object.values(v).every(isFrozen));
-  fc.assert(
+  await fc.assert(
     fc.property(tree, tree, tree, (text, other, fallback) => {
       const value = deepFreezeSharing(
         JSON.parse(text),

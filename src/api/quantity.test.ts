@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   addQuantity,
   canonicalQuantity,
@@ -66,8 +66,8 @@ test("sums keep the suffix family of the first that is not zero", () => {
   expect(compareQuantity("1Gi", "1G")).toBe(1);
 });
 
-test("a canonical quantity parses to the same amount", () => {
-  fc.assert(
+test("a canonical quantity parses to the same amount", async () => {
+  await fc.assert(
     fc.property(
       fc.bigInt({ min: -(10n ** 24n), max: 10n ** 24n }),
       fc.constantFrom("BinarySI" as const, "DecimalSI" as const, "DecimalExponent" as const),

@@ -104,7 +104,7 @@ class ByteReader implements AsyncDisposable {
   /** Returns fewer bytes only at the end of the stream. */
   async read(length: number): Promise<Buffer> {
     const pieces: Uint8Array[] = [];
-    for (let missing = length; missing > 0; ) {
+    for (let missing = length; missing > 0;) {
       if (this.#rest.length === 0) {
         const next = await this.#source.next();
         if (next.done) break;

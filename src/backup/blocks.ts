@@ -42,7 +42,7 @@ function digestsOf(bytes: Uint8Array): Buffer {
 
 /** Fills `bytes`, with zeros beyond the end of a file that has shrunk. */
 function fill(bytes: Buffer, fd: number, position: number): void {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = readSync(fd, bytes, at, bytes.length - at, position + at);
     if (length === 0) return void bytes.fill(0, at);
     at += length;
@@ -53,7 +53,7 @@ function fill(bytes: Buffer, fd: number, position: number): void {
 function* chunksOf(fd: number, size: number, buffer: Buffer): Generator<Chunk> {
   let chunk: Chunk | undefined;
   for (const [start, end] of extentsOf(fd, size))
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const offset = at - (at % CHUNK_SIZE);
       const until = Math.min(end, offset + CHUNK_SIZE);
       if (chunk?.offset !== offset) {

@@ -50,7 +50,7 @@ function nextExtent(fd: number, from: number, size: number): [start: number, end
 
 /** The ranges of a file that are not holes. */
 export function* extentsOf(fd: number, size: number): Generator<[start: number, end: number]> {
-  for (let at = 0; at < size; ) {
+  for (let at = 0; at < size;) {
     const extent = nextExtent(fd, at, size);
     yield extent;
     at = extent[1];

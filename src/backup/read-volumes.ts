@@ -82,7 +82,7 @@ class LiveVolumes {
   async *#readWithRelated(first: string): AsyncGenerator<FilePart> {
     using held = new DisposableStack();
     const copies = new Map<string, VolumeCopy>();
-    for (let attempt = 1; ; ) {
+    for (let attempt = 1; ;) {
       const { volumes, writers } = withRelated([first, ...copies.keys()], this.#search.writers());
       const earlier = [...volumes].find((name) => this.#done.has(name));
       if (earlier) throw new Error(`its pod has started since ${earlier} was copied`);

@@ -61,7 +61,7 @@ export class Spool<T> implements Disposable {
 
   /** Reads the records between two positions. */
   *read(from = 0, to: number = this.#end): Generator<T> {
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const bytes =
         this.#inMemory.get(at) ??
         this.#readFile(at + LENGTH_BYTES, this.#readFile(at, LENGTH_BYTES).readUInt32LE());

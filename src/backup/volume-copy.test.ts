@@ -4,7 +4,7 @@ import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { hash } from "node:crypto";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seed } from "../testing/seed.ts";
 import { TreeReader } from "./read-tree.ts";
 import type { FilePart } from "./state.ts";
@@ -104,9 +104,9 @@ function apply(volume: string, { kind, at, length, byte, ...names }: Edit): void
   else if (!fs.existsSync(other)) fs.linkSync(path, other);
 }
 
-test("a copy is the volume at its second pass, whatever was written during the first and since", () => {
+test("a copy is the volume at its second pass, whatever was written during the first and since", async () => {
   const edits = fc.array(edit, { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(edits, edits, edits, edits, (before, during, between, after) => {
       const volume = newVolume();
       for (const each of before) apply(volume, each);

@@ -123,7 +123,7 @@ export class TreeWriter implements Disposable {
 
   #write({ offset, bytes }: FileChunk): void {
     if (!this.#file) throw new Error("the backup has data outside a file");
-    for (let at = 0; at < bytes.length; )
+    for (let at = 0; at < bytes.length;)
       at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
   }
 

@@ -1,6 +1,6 @@
 // @integration
 import { afterEach, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { gone, internalError } from "../api/status.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
@@ -209,7 +209,7 @@ test("the cache converges to the API server's state after any sequence of change
     value: fc.nat(9),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
       const api = new MemoryApi();
       const f = factory(api);
       const informer = f.for(configMaps);

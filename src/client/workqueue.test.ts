@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { BucketLimiter, ExponentialLimiter, WorkQueue } from "./workqueue.ts";
 
@@ -30,7 +30,7 @@ test("duplicate keys are processed once, and again only if added during processi
 
 test("processes at most as many keys at a time as it has workers, and never one key concurrently", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.constantFrom("a", "b", "c", "d", "e"), { maxLength: 40 }),
       fc.integer({ min: 1, max: 4 }),
       async (keys, workers) => {

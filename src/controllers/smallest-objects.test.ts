@@ -202,7 +202,7 @@ async function startCluster(kubernetesVersion: KubernetesVersion) {
     },
     /** Starts the new pods, and ends those that are terminating, until there are no more. */
     async runKubelet(): Promise<void> {
-      for (let hasMoved = true; hasMoved; ) {
+      for (let hasMoved = true; hasMoved;) {
         await manager.settle();
         const isDue = ({ metadata, spec }: core.Pod): boolean =>
           metadata.deletionTimestamp ? metadata.deletionGracePeriodSeconds !== 0 : !spec.nodeName;

@@ -158,7 +158,7 @@ export class Cluster {
     this.resumeWatches();
     this.#faults = [];
     const count = () => this.api.writes.filter((w) => w.target.resource !== "events").length;
-    for (let since = this.clock.elapsed(), seen = -1; ; ) {
+    for (let since = this.clock.elapsed(), seen = -1; ;) {
       for (let quiet = 0; quiet < 4; quiet++) {
         if (this.hasCrashed) return;
         await others(this);

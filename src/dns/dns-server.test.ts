@@ -1,7 +1,7 @@
 // @needs linux
 import { afterAll, afterEach, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import packet from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { endpointSlices, namespaces, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { eventually } from "../testing/until.ts";
@@ -370,7 +370,7 @@ describe("DnsServer", () => {
 
   test("refuses what it does not serve and survives any bytes", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ minLength: 0, maxLength: 80 }), async (bytes) => {
+      fc.property(fc.uint8Array({ minLength: 0, maxLength: 80 }), async (bytes) => {
         const socket = await Bun.udpSocket({ connect: { hostname: "127.0.0.1", port } });
         socket.send(bytes);
         socket.close();

@@ -88,7 +88,7 @@ function labelCharacter(byte: number): number {
 export function readName(b: Uint8Array, at: number): string {
   const labels: string[] = [];
   let jumps = 0;
-  for (let total = 0; ; ) {
+  for (let total = 0; ;) {
     const length = b[at];
     if (length === undefined) throw new WireError("name runs past the end");
     if (length === 0) return labels.join(".");
@@ -238,7 +238,7 @@ class Writer {
     this.#limit = limit;
     scratch.set(query.question, 12);
     this.at = 12 + query.question.length;
-    for (let rest = query.name, offset = 12; rest !== ""; ) {
+    for (let rest = query.name, offset = 12; rest !== "";) {
       this.#names.set(rest, offset);
       const dot = rest.indexOf(".");
       offset += dot + 1;
@@ -316,7 +316,7 @@ class Writer {
   }
 
   #name(name: string, compress = true): void {
-    for (let rest = name; rest !== ""; ) {
+    for (let rest = name; rest !== "";) {
       const pointer = this.#names.get(rest);
       if (pointer !== undefined && compress) return this.#u16(0xc000 | pointer);
       if (pointer === undefined && this.at < 0x4000) this.#names.set(rest, this.at);

@@ -4,7 +4,8 @@ import { afterAll, expect, test } from "bun:test";
 import { Code, createClient } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { Hono } from "hono";
-import { Hono as Hono5 } from "hono5";
+import { mount } from "hono/mount";
+import { Hono as Hono4 } from "hono4";
 import { Objects } from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { until } from "../testing/until.ts";
 import { type AppOptions, Cluster, createApp } from "./web.ts";
@@ -16,9 +17,9 @@ const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 const guarded = createApp(cluster, { token: "secret" });
 const open = createApp(cluster, { token: false });
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
-const statusOf = async (app: Hono | Hono5, path: string, headers: Record<string, string> = {}) =>
+const statusOf = async (app: Hono | Hono4, path: string, headers: Record<string, string> = {}) =>
   (await app.request(path, { headers })).status;
-const post = (app: Hono | Hono5, path: string, body: object) =>
+const post = (app: Hono | Hono4, path: string, body: object) =>
   app.request(path, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -94,7 +95,7 @@ test.each([
 ])("mounted at %s, the app serves the API and redirects below that path", async (route, prefix) => {
   const apps = [
     new Hono().route(route, open),
-    new Hono5().use((_, next) => next()).route(route, createApp<Hono5>(cluster, { token: false })),
+    new Hono4().use((_, next) => next()).route(route, createApp<Hono4>(cluster, { token: false })),
   ];
   for (const app of apps) {
     for (const path of ["", "/apis", CONFIG_MAPS])
@@ -106,17 +107,19 @@ test.each([
   }
 });
 
-test("in an application of Hono 5, the app checks the token and takes a body that was read", async () => {
-  const api: Hono5 = createApp(cluster, { token: "secret" });
-  expect(await statusOf(new Hono5().route("/", api), CONFIG_MAPS)).toBe(401);
-  const app = new Hono5()
+test("in an application of Hono 4, the app checks the token and takes a body that was read", async () => {
+  const api: Hono4 = createApp(cluster, { token: "secret" });
+  expect(await statusOf(new Hono4().route("/", api), CONFIG_MAPS)).toBe(401);
+  const app = new Hono4()
     .use(({ req }, next) => req.json().then(next))
-    .route("/", createApp<Hono5>(cluster, { token: false }));
-  expect((await post(app, CONFIG_MAPS, { metadata: { name: "hono-5" } })).status).toBe(201);
+    .route("/", createApp<Hono4>(cluster, { token: false }));
+  expect((await post(app, CONFIG_MAPS, { metadata: { name: "hono-4" } })).status).toBe(201);
 });
 
 test("the app also works with Hono's mount", async () => {
-  expect(await statusOf(new Hono().mount("/k8s", open.fetch), `/k8s${CONFIG_MAPS}`)).toBe(200);
+  expect(await statusOf(new Hono().all("/k8s/*", mount(open.fetch)), `/k8s${CONFIG_MAPS}`)).toBe(
+    200,
+  );
 });
 
 test("a middleware may read the request's body", async () => {

@@ -73,9 +73,8 @@ type MatchResult = [matches: [[handler: unknown, route: { path: string }]][]];
 
 /** The pattern of the matched route, which begins with the mount path. */
 function routePathOf({ req }: Context): string {
-  if (req.routePath !== undefined) return req.routePath;
-  // Hono 5 has only the helper of hono/route. That reads a symbol of its own copy of Hono, and the
-  // parent app comes from another copy.
+  // The helper of hono/route reads a symbol of its own copy of Hono, and the parent app may come
+  // from another copy.
   const [matches] = Object.getOwnPropertySymbols(Object.getPrototypeOf(req))
     .map((symbol): unknown => Reflect.get(req, symbol))
     .find(Array.isArray) as MatchResult;

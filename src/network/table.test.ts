@@ -1,6 +1,6 @@
 // @integration
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { withoutDynamic } from "./nft.ts";
 import { type NftBase, type NftFragment, NftTable } from "./table.ts";
 import { FakeNft } from "./testing.ts";
@@ -50,8 +50,8 @@ const pieceOf = ({ gone, selector, members, kind, pod }: Policy): NftFragment | 
         ]),
       };
 
-test("after any changes, owners that share sets, chains and elements get the same table as a rebuild", () => {
-  fc.assert(
+test("after any changes, owners that share sets, chains and elements get the same table as a rebuild", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 8 }),
       (batches) => {
@@ -79,14 +79,14 @@ test("after any changes, owners that share sets, chains and elements get the sam
   );
 });
 
-test("a large table changes in stages, only one of which affects traffic, with the same result as one transaction", () => {
+test("a large table changes in stages, only one of which affects traffic, with the same result as one transaction", async () => {
   const large: NftFragment = {
     elements: new Map(
       Array.from({ length: 1000 }, (_, i) => [`pods 10.9.${i >> 8}.${i & 255}`, "drop"]),
     ),
   };
   let steps = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 6 }),
       (batches) => {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isUtf8 } from "./buffer.ts";
 import * as web from "./buffer.web.ts";
 import { type EncodingName, textEncodings } from "./text-encodings.ts";
@@ -22,7 +22,7 @@ const repetitiveBytes = (minLength: number, maxLength: number) =>
 
 test.each(Object.keys(textEncodings) as EncodingName[])(
   "%s converts bytes to text and back as Node's Buffer does",
-  (encoding) => {
+  async (encoding) => {
     const examples: [Uint8Array<ArrayBuffer>, number][] = [
       [Uint8Array.of(0xef, 0xbb, 0xbf, 97), 0],
       [new Uint8Array(20_000).fill(0x9f), 1],
@@ -33,7 +33,7 @@ test.each(Object.keys(textEncodings) as EncodingName[])(
         return [text, Buffer.from(text, encoding), Buffer.byteLength(text, encoding)];
       }),
     );
-    fc.assert(property, { examples });
+    await fc.assert(property, { examples });
   },
 );
 
@@ -48,8 +48,8 @@ test.each([
   expectAgreement((Buffer) => [Buffer.from(text, encoding)]);
 });
 
-test("text is measured and written as in Node, also when it does not fit", () => {
-  fc.assert(
+test("text is measured and written as in Node, also when it does not fit", async () => {
+  await fc.assert(
     fc.property(anyText, fc.nat(8), fc.constantFrom("utf8", "latin1"), (text, offset, encoding) =>
       expectAgreement((Buffer) => {
         const target = Buffer.alloc(16, 1);
@@ -64,8 +64,8 @@ test("text is measured and written as in Node, also when it does not fit", () =>
   );
 });
 
-test("bytes are searched, compared, joined and copied as in Node", () => {
-  fc.assert(
+test("bytes are searched, compared, joined and copied as in Node", async () => {
+  await fc.assert(
     fc.property(repetitiveBytes(4, 8), repetitiveBytes(0, 4), fc.nat(4), (long, short, offset) =>
       expectAgreement((Buffer) => {
         const [bytes, part, target] = [Buffer.from(long), Buffer.from(short), Buffer.alloc(6)];
@@ -116,8 +116,8 @@ test("slices and views of an ArrayBuffer share memory, and copies do not", () =>
   });
 });
 
-test("isUtf8 agrees with Node's", () => {
-  fc.assert(
+test("isUtf8 agrees with Node's", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 3 }), (bytes) => web.isUtf8(bytes) === isUtf8(bytes)),
   );
 });

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as native from "./hash.ts";
 import * as web from "./hash.web.ts";
 
 test.each(["sha1", "sha256", "sha384", "sha512", "sha3-256"] as const)(
   "%s and its HMAC agree with node:crypto",
-  (name) => {
-    fc.assert(
+  async (name) => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: "grapheme" }),
         fc.uint8Array({ size: "medium" }),

@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Heap } from "./heap.ts";
 
-test("pop returns the smallest item after any pushes and deletes", () => {
+test("pop returns the smallest item after any pushes and deletes", async () => {
   const step = fc.oneof(
     fc.record({ push: fc.nat(20) }),
     fc.record({ remove: fc.nat(50) }),
     fc.constant({ pop: true }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const heap = new Heap<{ order: number }>((a, b) => a.order < b.order);
       const reference: { order: number }[] = [];

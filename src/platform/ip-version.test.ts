@@ -1,10 +1,10 @@
 import { test } from "bun:test";
 import { isIP as nodeIsIP } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rounds } from "../testing/seed.ts";
 import { isIP } from "./ip-version.ts";
 
-test("isIP agrees with node:net on addresses with and without a mistake", () => {
+test("isIP agrees with node:net on addresses with and without a mistake", async () => {
   const address = fc.oneof(fc.ipV4(), fc.ipV4Extended(), fc.ipV6());
   const insertion = fc.constantFrom(
     "",
@@ -25,5 +25,5 @@ test("isIP agrees with node:net on addresses with and without a mistake", () => 
     const text = original.slice(0, position) + inserted + original.slice(position);
     return isIP(text) === nodeIsIP(text);
   });
-  fc.assert(property, { numRuns: rounds(2000) });
+  await fc.assert(property, { numRuns: rounds(2000) });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seed } from "../testing/seed.ts";
 import { ShardedMap, shardByNamespace } from "./sharded-map.ts";
 
@@ -11,7 +11,7 @@ function mapOf(...names: string[]): ShardedMap<{ key: string }> {
   return map;
 }
 
-test("has the contents of a Map after any writes", () => {
+test("has the contents of a Map after any writes", async () => {
   const writes = fc.array(fc.tuple(fc.constantFrom(...keys), fc.boolean()), { maxLength: 40 });
   const property = fc.property(writes, (steps) => {
     const map = mapOf();
@@ -30,7 +30,7 @@ test("has the contents of a Map after any writes", () => {
     expect([...map.values()]).toEqual(map.toArray());
     expect(map.inShard("a")).toEqual([...model.values()].filter(({ key }) => key.startsWith("a/")));
   });
-  fc.assert(property, { seed });
+  await fc.assert(property, { seed });
 });
 
 test("an iteration skips deleted entries, and continues after its shard is emptied", () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { notFound } from "../api/status.ts";
 import { serviceEnv } from "../kubelet/pod/service-env.ts";
@@ -77,8 +77,8 @@ describe("expand", () => {
     test(`${text} becomes ${expected}`, () =>
       expect(expand(text, (n) => values[n])).toBe(expected));
 
-  test("leaves any text without a dollar as it is", () => {
-    fc.assert(fc.property(fc.string(), (s) => s.includes("$") || expand(s, () => "x") === s));
+  test("leaves any text without a dollar as it is", async () => {
+    await fc.assert(fc.property(fc.string(), (s) => s.includes("$") || expand(s, () => "x") === s));
   });
 });
 

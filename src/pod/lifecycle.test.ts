@@ -18,7 +18,7 @@ const plain: ObservedState = { pod, removed: false, termination: undefined, phas
 /** Runs the state machine without failures until it waits. */
 function runUntilWaiting(from: Stage, seen: Partial<ObservedState>): string[] {
   const trace: string[] = [];
-  for (let stage = from; ; ) {
+  for (let stage = from; ;) {
     const next = nextStep(stage, { ...plain, ...seen });
     trace.push(...next.effects);
     if (next.next === next.stage) return [...trace, next.stage];

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { defaultGates } from "../testing/default-version.ts";
@@ -387,7 +387,7 @@ test.each([
   },
 );
 
-test("computing the status is idempotent for any runtime state", () => {
+test("computing the status is idempotent for any runtime state", async () => {
   const state = fc.constantFrom("created", "running", "exited", "unknown") as fc.Arbitrary<
     "created" | "running" | "exited" | "unknown"
   >;
@@ -397,7 +397,7 @@ test("computing the status is idempotent for any runtime state", () => {
     exitCode: fc.constantFrom(0, 1),
     restartCount: fc.nat(3),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyContainer, { maxLength: 5 }),
       fc.boolean(),

@@ -1,7 +1,7 @@
 // Follows packets through the rules of generated Services, and compares where they can end with
 // what the Service's traffic policies promise.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Maglev } from "../network/maglev/maglev.ts";
 import type { NftFragment } from "../network/table.ts";
 import { rounds } from "../testing/seed.ts";
@@ -69,7 +69,7 @@ const cases = fc.record({
   ),
 });
 
-test("each client reaches exactly the endpoints that the traffic policies allow", () => {
+test("each client reaches exactly the endpoints that the traffic policies allow", async () => {
   const property = fc.property(
     cases,
     ({ spec, hasNodePort, hasExternalIP, chainPerService, canHash, states }) => {
@@ -124,5 +124,5 @@ test("each client reaches exactly the endpoints that the traffic policies allow"
       if (!canHash) expect(text).not.toContain("jhash");
     },
   );
-  fc.assert(property, { numRuns: rounds(300) });
+  await fc.assert(property, { numRuns: rounds(300) });
 });

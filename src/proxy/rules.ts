@@ -73,7 +73,7 @@ const setOf = (list: readonly string[]) => `{ ${list.join(", ")} }`;
 /** Merges adjacent slots with the same backend into intervals. */
 export function intervals<T>(table: ArrayLike<T>, target: (backend: T) => string): string {
   const parts: string[] = [];
-  for (let from = 0; from < table.length; ) {
+  for (let from = 0; from < table.length;) {
     let to = from;
     while (to + 1 < table.length && table[to + 1] === table[from]) to++;
     parts.push(`${from === to ? from : `${from}-${to}`} : ${target(table[from]!)}`);

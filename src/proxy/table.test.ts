@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { Maglev } from "../network/maglev/maglev.ts";
@@ -81,8 +81,8 @@ function piece(c: Change) {
 }
 
 describe("the table", () => {
-  test("reaches the same state by incremental updates as by a full rebuild, with only valid operations", () => {
-    fc.assert(
+  test("reaches the same state by incremental updates as by a full rebuild, with only valid operations", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.array(change, { maxLength: 3 }), { minLength: 1, maxLength: 8 }),
         (batches) => {

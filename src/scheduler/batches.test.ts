@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Store } from "../client/store.ts";
 import { Cache } from "./cache.ts";
@@ -88,10 +88,10 @@ function findByPlugins(
   })[0];
 }
 
-test("the kernel gives pods the nodes that the plugins score best, in a batch and one by one", () => {
+test("the kernel gives pods the nodes that the plugins score best, in a batch and one by one", async () => {
   // Reuse one WebAssembly memory, because almost every new one triggers a garbage collection.
   const cache = new Cache();
-  fc.assert(
+  await fc.assert(
     fc.property(
       rows,
       existingPods,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Store } from "../client/store.ts";
 import { Cache } from "./cache.ts";
@@ -49,7 +49,7 @@ test("the plugins' scores add up to the kernel's total", async () => {
     spread: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(nodes, pods, arbitraryPod, async (rows, existing, traits) => {
+    fc.property(nodes, pods, arbitraryPod, async (rows, existing, traits) => {
       const all = rows.map(({ cpu, memory, zone, soft, image }, i) =>
         node(`n${i}`, {
           cpu,

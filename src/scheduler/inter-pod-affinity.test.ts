@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
 import { namespaces, nodes, pods } from "../client/resources.ts";
@@ -168,8 +168,8 @@ const somePod = fc.record({
 });
 
 describe("InterPodAffinity", () => {
-  test("filters and scores like the reference, after any additions and removals", () => {
-    fc.assert(
+  test("filters and scores like the reference, after any additions and removals", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom("a", "b", undefined), { minLength: 1, maxLength: 6 }),
         fc.array(somePod, { maxLength: 8 }),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as L from "../../wasm/scheduler/layout.ts";
 import { compileFirstSupported } from "../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
@@ -281,11 +281,11 @@ describe.each([
 ])("the %s build of the scheduler's kernel", (_, candidates) => {
   const module = compileFirstSupported(candidates);
 
-  test("leaves the same bytes as its twin in TypeScript, for any nodes and batch of pods", () => {
+  test("leaves the same bytes as its twin in TypeScript, for any nodes and batch of pods", async () => {
     // Reuse the memories, because almost every new one triggers a garbage collection.
     const [ours, theirs] = [newMemory(), newMemory()];
     const [kernel, reference] = [loadKernel(ours, module), referenceKernel(theirs)];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(row, { minLength: 0, maxLength: 40 }),
         batch,

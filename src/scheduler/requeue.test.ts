@@ -40,7 +40,7 @@ async function start(...initial: core.Node[]) {
     /** Lets time pass, and then waits until the scheduler has nothing to do. */
     async settle(ms = MAX_BACKOFF): Promise<void> {
       clock.advance(ms);
-      for (let quiet = 0; quiet < 3; ) {
+      for (let quiet = 0; quiet < 3;) {
         const writes = api.writes.length;
         for (let turn = 0; turn < 4 || !api.drained; turn++) await nextTurn();
         clock.advance(MAX_BACKOFF);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
 import { matchesNodeSelectorAndAffinity } from "../api/rules/node-affinity.ts";
@@ -150,8 +150,8 @@ const constraint: fc.Arbitrary<Constraint> = fc.record(
 );
 
 describe("PodTopologySpread", () => {
-  test("filters and scores like the reference, after any additions and removals", () => {
-    fc.assert(
+  test("filters and scores like the reference, after any additions and removals", async () => {
+    await fc.assert(
       fc.property(
         fc.array(someNode, { minLength: 1, maxLength: 8 }),
         fc.array(somePod, { maxLength: 25 }),

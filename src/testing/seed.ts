@@ -1,7 +1,7 @@
 // All randomness in tests comes from one seed, so that runs are reproducible.
 // `KUBUN_SEED=N npm test -- PATH` tries another. bunfig.toml preloads this file, to seed
 // fast-check.
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export const seed = Number(process.env.KUBUN_SEED ?? 1);
 

@@ -1,7 +1,8 @@
 // An OIDC issuer, and what an API server must do with its tokens.
 import { expect } from "bun:test";
-import { generateKeyPairSync, type KeyPairKeyObjectResult } from "node:crypto";
+import { generateKeyPairSync } from "node:crypto";
 import { CompactSign } from "jose";
+import type { SigningKeys } from "../../src/cluster/credentials/key-algorithms.ts";
 import { testPki } from "../../src/testing/certificates.ts";
 import { startEtcd } from "../../src/testing/etcd.ts";
 import { reloadEnds, type Serve, type Server } from "./api-servers.ts";
@@ -17,7 +18,7 @@ export class Issuer {
   /** The IDs of the keys that it publishes. */
   published: string[] = ["one"];
   cacheControl = "no-cache";
-  readonly #keys = new Map<string, KeyPairKeyObjectResult>();
+  readonly #keys = new Map<string, SigningKeys>();
 
   constructor(fixture: Fixture) {
     const jwk = (kid: string): object => ({
@@ -47,7 +48,7 @@ export class Issuer {
     this.url = `https://127.0.0.1:${this.link.address}`;
   }
 
-  #key(id: string): KeyPairKeyObjectResult {
+  #key(id: string): SigningKeys {
     if (!this.#keys.has(id)) this.#keys.set(id, generateKeyPairSync("ec", { namedCurve: "P-256" }));
     return this.#keys.get(id)!;
   }

@@ -84,7 +84,7 @@ export function buildWriteIovecs(): i32 {
       store<u64>(iovec, HEADER_BYTES, 8);
       iovec += IOVEC_BYTES;
     }
-    for (let next = load<i32>(record, FIRST_PART); next !== NONE; ) {
+    for (let next = load<i32>(record, FIRST_PART); next !== NONE;) {
       const from = area + PARTS + next * PART_BYTES;
       store<u64>(iovec, origin + load<i32>(from));
       store<u64>(iovec, load<i32>(from, 4), 8);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { kinds } from "../../testing/default-version.ts";
 import { decodeJson } from "../codec/json.ts";
 import { copy, deepFreeze } from "../equal.ts";
@@ -384,7 +384,7 @@ test("no more than ten Update entries are kept", () => {
   });
 });
 
-test("whatever two managers apply, each field of a configuration is live and owned by its manager", () => {
+test("whatever two managers apply, each field of a configuration is live and owned by its manager", async () => {
   const labels = fc.dictionary(fc.constantFrom("a", "b", "c"), fc.constantFrom("1", "2"), {
     maxKeys: 3,
   });
@@ -405,7 +405,7 @@ test("whatever two managers apply, each field of a configuration is live and own
       s.containers.length > 0 ? pod(...s.containers) : { paused: true },
       Object.keys(s.labels).length > 0 ? { labels: s.labels } : {},
     );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (list) => {
       let live: Object | undefined;
       const claims: Record<string, Record<string, string>> = { p: {}, q: {} };

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeCbor, decodeCborSequence, encodeCbor } from "./cbor.ts";
 import { parseJson } from "./exact.ts";
 
@@ -29,8 +29,8 @@ test("invalid and unsupported CBOR is rejected", () => {
   expect(() => decodeCbor(hex("d8 64 01"))).toThrow("unexpected CBOR tag 100");
 });
 
-test("any JSON value comes back as it was", () => {
-  fc.assert(
+test("any JSON value comes back as it was", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const clean = parseJson(JSON.stringify(value));
       expect(decodeCbor(encodeCbor(clean))).toEqual(clean);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { messageSchema } from "../schema.ts";
 import { decodeCbor, encodeCbor } from "./cbor.ts";
@@ -42,7 +42,7 @@ test.each(["json", "yaml", "protobuf", "cbor"] as const)(
         ).toEqual(object.data);
       },
     );
-    fc.assert(property);
+    await fc.assert(property);
   },
 );
 

@@ -203,7 +203,7 @@ function readPlanned(r: Reader, plan: MessagePlan, into: Json): Json {
         f.schema.type !== "string" &&
         f.schema.type !== "bytes"
       ) {
-        for (const packed = r.nested(); !packed.done; ) list.push(f.read(packed));
+        for (const packed = r.nested(); !packed.done;) list.push(f.read(packed));
       } else list.push(f.read(r));
     } else into[f.name] = f.read(r);
   }

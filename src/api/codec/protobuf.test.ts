@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createFileRegistry, type FileRegistry, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { kinds } from "../../testing/default-version.ts";
 import { microTimestamp } from "../rules/time.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "../schema.ts";
@@ -122,8 +122,8 @@ const anyKind = fc
   .constantFrom(...kinds)
   .chain((info) => objectOf(info.schema, 5).map((value) => ({ info, value })));
 
-test("objects of every kind come back from protobuf as they were", () => {
-  fc.assert(
+test("objects of every kind come back from protobuf as they were", async () => {
+  await fc.assert(
     fc.property(anyKind, ({ info, value }) => {
       const apiVersion = info.group === "" ? info.version : `${info.group}/${info.version}`;
       const { object } = decodeJson(info.schema, { apiVersion, kind: info.kind, ...value });
@@ -150,9 +150,9 @@ function descriptors(): FileRegistry {
   }
 }
 
-test("objects round-trip through another protobuf implementation, without unknown fields", () => {
+test("objects round-trip through another protobuf implementation, without unknown fields", async () => {
   const registry = descriptors();
-  fc.assert(
+  await fc.assert(
     fc.property(anyKind, ({ info, value }) => {
       const { object } = decodeJson(info.schema, value);
       const schema = registry.getMessage(info.schema.name)!;

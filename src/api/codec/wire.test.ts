@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Reader, ReverseWriter, Wire } from "./wire.ts";
 
 type Op =
@@ -38,8 +38,8 @@ function read(r: Reader, o: Op): unknown {
   return o.do === "int" ? r.varint() : r[o.do]();
 }
 
-test("a message written backwards is read correctly, wherever the buffer has to grow", () => {
-  fc.assert(
+test("a message written backwards is read correctly, wherever the buffer has to grow", async () => {
+  await fc.assert(
     fc.property(
       fc.array(op, { minLength: 1, maxLength: 60 }),
       fc.integer({ min: 1, max: 64 }),

@@ -365,7 +365,7 @@ export class Reader {
   /** Adds the elements of a repeated field, packed or not. */
   readRepeatedFixed64(to: bigint[]): void {
     if (this.#wire === Wire.Fixed64) to.push(this.fixed64());
-    else for (const packed = this.nested(); !packed.done; ) to.push(packed.fixed64());
+    else for (const packed = this.nested(); !packed.done;) to.push(packed.fixed64());
   }
 
   /** Skips the value of an unknown field. */

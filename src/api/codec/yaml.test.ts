@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseJson } from "./exact.ts";
 import { decodeYaml, encodeWithLibrary, encodeYaml } from "./yaml.ts";
 
@@ -73,8 +73,8 @@ test("keys and values that resemble a merge key do not merge", () => {
   expect(decodeYaml("a: &a\n  b: 1\nc:\n  <<: *a\n").value).toEqual({ a: { b: 1 }, c: { b: 1 } });
 });
 
-test("what is written is read back the same", () => {
-  fc.assert(
+test("what is written is read back the same", async () => {
+  await fc.assert(
     fc.property(fc.dictionary(fc.string(), fc.jsonValue()), (value) => {
       const clean = parseJson(JSON.stringify(value));
       expect(decodeYaml(encodeYaml(clean)).value).toEqual(clean);
@@ -103,7 +103,7 @@ test.each([
   expect(() => decodeYaml(text)).toThrow(`yaml: ${line}:`);
 });
 
-test("the block structure is written as the library writes it", () => {
+test("the block structure is written as the library writes it", async () => {
   const pieces = [
     "a",
     "y",
@@ -141,7 +141,7 @@ test("the block structure is written as the library writes it", () => {
     ),
     record: fc.dictionary(text, tie("value"), { maxKeys: 4, noNullPrototype: true }),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(record, (value) => void expect(encodeYaml(value)).toBe(encodeWithLibrary(value))),
     { numRuns: 300 },
   );

@@ -145,7 +145,7 @@ function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): P
       plans.set(message, { customDrop, disabled, nested: new Map() });
   }
   // Add the enclosing messages until nothing changes.
-  for (let previousSize = -1; previousSize !== plans.size; ) {
+  for (let previousSize = -1; previousSize !== plans.size;) {
     previousSize = plans.size;
     for (const message of all)
       if (!plans.has(message) && message.jsonFields.some((f) => f.message && plans.has(f.message)))

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   bytesOf,
   contains,
@@ -86,8 +86,8 @@ test("a network splits into equal subnets", () => {
   expect(() => nthSubnet(network, 16, 0)).toThrow(RangeError);
 });
 
-test("an address survives being written and read, and has its bytes", () => {
-  fc.assert(
+test("an address survives being written and read, and has its bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
       const address = {
         family: "IPv6",

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   everything,
   fieldRequirements,
@@ -120,8 +120,8 @@ test("field selectors match, escape and print", () => {
   );
 });
 
-test("any field value survives printing and parsing", () => {
-  fc.assert(
+test("any field value survives printing and parsing", async () => {
+  await fc.assert(
     fc.property(fc.string(), (value) => {
       const text = parseFieldSelector("").toString() + `a=${value.replace(/[\\,=]/g, "\\$&")}`;
       expect(parseFieldSelector(text).requirements).toEqual([{ field: "a", operator: "=", value }]);

@@ -93,7 +93,7 @@ export class LogFile {
     const bytes = Buffer.from(line);
     const isFull = this.#size > 0 && this.#size + bytes.length > this.#options.maxSize;
     if (isFull && this.#isRegular) this.#rotate();
-    for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(this.#fd, bytes, at);
     this.#size += bytes.length;
   }
 

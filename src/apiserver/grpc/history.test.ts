@@ -105,7 +105,7 @@ test("pages add up to the whole list, and since leaves out what is earlier", asy
   for (let i = 0; i < 5; i++) await s.call("POST", MAPS, { metadata: { name: `page-${i}` } });
   const { changes: whole } = await admin.history.listChanges({});
   const paged = [];
-  for (let next: string | undefined; next !== ""; ) {
+  for (let next: string | undefined; next !== "";) {
     const page = await admin.history.listChanges({ limit: 4, continue: next });
     paged.push(...page.changes);
     next = page.continue;

@@ -22,7 +22,7 @@ function endOfString(text: Buffer, at: number): number {
 /** Returns the offset just past the JSON value that starts at `at`. */
 function endOfValue(text: Buffer, at: number): number {
   let depth = 0;
-  for (let i = at; i < text.length; ) {
+  for (let i = at; i < text.length;) {
     const byte = text[i]!;
     if (byte === QUOTE) {
       i = endOfString(text, i);

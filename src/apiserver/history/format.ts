@@ -131,7 +131,7 @@ function decodeBlock(block: Buffer): Block {
 export function splitSegment(file: Buffer): Buffer[] {
   const blocks: Buffer[] = [];
   if (!file.subarray(0, segmentHeader.length).equals(segmentHeader)) return blocks;
-  for (let at = segmentHeader.length; at + BLOCK_HEADER <= file.length; ) {
+  for (let at = segmentHeader.length; at + BLOCK_HEADER <= file.length;) {
     const end = at + BLOCK_HEADER + file.readUInt32LE(at + 4) + file.readUInt32LE(at + 8);
     if (end > file.length || crc32(file.subarray(at + 4, end)) !== file.readUInt32LE(at)) break;
     blocks.push(file.subarray(at, end));

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PortBitmap } from "./port-bitmap.ts";
 
 const range = { from: 30_000, to: 32_767 };
@@ -15,8 +15,8 @@ test("ports are written as upstream writes them: a big number, its highest byte 
   expect(Buffer.from(bitmap.encode().data, "base64")).toEqual(Buffer.of(0x01));
 });
 
-test("any set of ports is read as it was written, and is the number that Go's big.Int makes of it", () => {
-  fc.assert(
+test("any set of ports is read as it was written, and is the number that Go's big.Int makes of it", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: range.from, max: range.to })), (ports) => {
       const bitmap = new PortBitmap(range);
       for (const port of ports) bitmap.set(port);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { RangeOptions, RangeResult } from "../../client/etcd/store-client.ts";
 import { ConsistentReader } from "./consistent-read.ts";
 import { isPending } from "./testing.ts";
@@ -417,7 +417,7 @@ test("reads are linearizable without progress notifications", async () => {
     fc.record({ do: fc.constant("read" as const) }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
       const pair = new Pair();
       pair.write("a/1");
       pair.deliver(1);

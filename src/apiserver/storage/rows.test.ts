@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Entry } from "./entry.ts";
 import { Row, SortedRows } from "./rows.ts";
 
 const row = (key: string) => new Row(key, new Entry(key, 1, { metadata: {} }));
 const keyOf = (n: number) => String(n).padStart(4, "0");
 
-test("rows stay sorted and counted after any inserts and deletes", () => {
+test("rows stay sorted and counted after any inserts and deletes", async () => {
   const some = fc.array(fc.record({ key: fc.nat(1500), gone: fc.boolean() }), { maxLength: 1000 });
-  fc.assert(
+  await fc.assert(
     fc.property(some, fc.nat(1500), fc.nat(1500), fc.boolean(), (steps, from, end, ordered) => {
       const rows = new SortedRows();
       const keys = new Set<string>();

@@ -1,5 +1,5 @@
 import { describe, expect, jest, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
 import { messageSchema } from "../../api/schema.ts";
 import type { KeyValue } from "../../client/etcd/store-client.ts";
@@ -311,14 +311,14 @@ describe("history", () => {
   });
 });
 
-test("replaying the changes gives the same result as a list, by every index", () => {
+test("replaying the changes gives the same result as a list, by every index", async () => {
   const step = fc.record({
     ns: fc.constantFrom("a", "b"),
     name: fc.constantFrom("p", "q", "r"),
     node: fc.constantFrom("n1", "n2", ""),
     gone: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 60 }),
       fc.integer({ min: 0, max: 59 }),
@@ -396,7 +396,7 @@ test("a deleted object and its last state drop their encodings after 75 s", () =
   expect(kept()).toEqual([false, false]);
 });
 
-test("every retained revision can be listed, from any key and by index", () => {
+test("every retained revision can be listed, from any key and by index", async () => {
   const step = fc.record({
     ns: fc.constantFrom("a", "a-b", "b"),
     name: fc.constantFrom("p", "q", "r"),
@@ -405,7 +405,7 @@ test("every retained revision can be listed, from any key and by index", () => {
   });
   // This index is built on demand, at a random step.
   const made = (node: string): IndexTerm => ({ ...on(node), name: "made" });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 250 }), fc.nat(), (steps, first) => {
       const b = watchCache();
       b.startLoad().commit(0);

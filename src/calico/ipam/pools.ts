@@ -139,7 +139,7 @@ export function findFreeBlock(
   const others = taken.filter((t) => t.prefix !== blockSize);
   const isLarger = (t: Network) => t.prefix < blockSize;
   const first = startOf(node, blocks);
-  for (let offset = 0n; offset < blocks; ) {
+  for (let offset = 0n; offset < blocks;) {
     const index = (first + offset) % blocks;
     const block = nthSubnet(network, blockSize, index);
     const larger = others.find((t) => isLarger(t) && overlaps(t, block));

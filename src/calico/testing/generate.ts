@@ -1,6 +1,6 @@
 // Seeded sets of tiers, network sets and policies in crd.projectcalico.org/v1, with Kubernetes
 // NetworkPolicies among them.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CRD_V1 } from "../../api/rules/calico-groups.ts";
 import { seeded } from "../../testing/seed.ts";
 import { arbitraryPolicy } from "../felix/testing/random.ts";
@@ -71,7 +71,7 @@ export const unusualPolicySets: readonly GeneratedObject[][] = unusualRules.map(
   },
 ]);
 
-export function generatePolicyObjects(seed: number): GeneratedObject[] {
+export async function generatePolicyObjects(seed: number): Promise<GeneratedObject[]> {
   const random = seeded(seed);
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!;
   const maybe = (chance: number, fields: () => object): object =>
@@ -147,13 +147,12 @@ export function generatePolicyObjects(seed: number): GeneratedObject[] {
           { ...spec, ...maybe(0.3, () => ({ namespaceSelector: pick(namespaceSelectors) })) },
         );
   });
-  const kubernetes = fc
-    .sample(kubernetesPolicy, { seed, numRuns: pick([1, 2]) })
-    .map(({ metadata, spec }, i) => ({
-      apiVersion: "networking.k8s.io/v1",
-      kind: "NetworkPolicy",
-      metadata: { name: `k${i}`, namespace: metadata.namespace! },
-      spec: spec!,
-    }));
+  const sampled = await fc.sample(kubernetesPolicy, { seed, numRuns: pick([1, 2]) });
+  const kubernetes = sampled.map(({ metadata, spec }, i) => ({
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: `k${i}`, namespace: metadata.namespace! },
+    spec: spec!,
+  }));
   return [...tiers, ...sets, ...policies, ...kubernetes];
 }

@@ -262,7 +262,7 @@ const cells = endpoints.flatMap(({ name, address }) =>
 const result = { differences: [] as object[], tables: [] as string[] };
 try {
   for (const component of components) await component.start();
-  const generated = Array.from({ length: Number(cases) }, (_, i) =>
+  const generated = await Array.fromAsync({ length: Number(cases) }, (_, i) =>
     generatePolicyObjects(Number(seed) + i),
   );
   for (const [i, set] of [...generated, ...unusualPolicySets].entries()) {

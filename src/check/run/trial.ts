@@ -98,7 +98,7 @@ export class Trial {
   /** Runs the clock for a duration. Returns true as soon as an object is created or deleted. */
   async #progressesWithin(duration: number): Promise<boolean> {
     const before = this.cluster.progress;
-    for (let waited = 0; ; ) {
+    for (let waited = 0; ;) {
       this.#signal.throwIfAborted();
       await this.cluster.idle();
       await this.onIdle();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Event_EventType } from "../../rpc/gen/etcd/kv_pb.ts";
 import {
   RangeRequestSchema,
@@ -45,8 +45,8 @@ const op = fc.oneof(
   fc.record({ type: fc.constant("range"), key: bytes, countOnly: fc.boolean() }),
 ) as fc.Arbitrary<Op>;
 
-test("a transaction encodes to the same message as with protobuf-es", () => {
-  check(
+test("a transaction encodes to the same message as with protobuf-es", async () => {
+  await check(
     fc.tuple(fc.array(compare), fc.array(op), fc.array(op)),
     ([conditions, success, failure]) => {
       const message = create(TxnRequestSchema, {
@@ -85,13 +85,13 @@ const header = fc.record({
   raftTerm: fc.constant(7n),
 });
 
-test("a range encodes to the same message as with protobuf-es, and negative numbers fall back to it", () => {
+test("a range encodes to the same message as with protobuf-es, and negative numbers fall back to it", async () => {
   const flags = { keysOnly: fc.boolean(), countOnly: fc.boolean(), serializable: fc.boolean() };
   const options = fc.record(
     { end: bytes, limit: revision, revision, minModRevision: revision, ...flags },
     { requiredKeys: [] },
   );
-  check(fc.tuple(bytes, options), ([key, given]) => {
+  await check(fc.tuple(bytes, options), ([key, given]) => {
     const reencoded = toBinary(
       RangeRequestSchema,
       fromBinary(RangeRequestSchema, encodeRange(key, given)!),
@@ -103,8 +103,8 @@ test("a range encodes to the same message as with protobuf-es, and negative numb
   expect(encodeRange(Buffer.from("a"), { revision: -1 })).toBeUndefined();
 });
 
-test("a response to a range decodes as with protobuf-es", () => {
-  check(
+test("a response to a range decodes as with protobuf-es", async () => {
+  await check(
     fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: revision.map(BigInt) }),
     (given) => {
       const message = create(RangeResponseSchema, given);
@@ -115,12 +115,12 @@ test("a response to a range decodes as with protobuf-es", () => {
   );
 });
 
-test("a response to puts decodes as with protobuf-es, and other responses fall back to it", () => {
+test("a response to puts decodes as with protobuf-es, and other responses fall back to it", async () => {
   const put = fc.record({
     header: fc.option(header, { nil: undefined }),
     prevKv: fc.option(kv, { nil: undefined }),
   });
-  check(
+  await check(
     fc.record({ header, succeeded: fc.boolean(), puts: fc.array(put) }),
     ({ header, succeeded, puts }) => {
       const responses = puts.map((value) => ({
@@ -141,12 +141,12 @@ test("a response to puts decodes as with protobuf-es, and other responses fall b
   expect(decodeTxn(toBinary(TxnResponseSchema, deleted))).toBeUndefined();
 });
 
-test("events decode as with protobuf-es, and other watch responses fall back to it", () => {
+test("events decode as with protobuf-es, and other watch responses fall back to it", async () => {
   const type = fc.constantFrom(Event_EventType.PUT, Event_EventType.DELETE);
   const events = fc.array(fc.record({ type, kv, prevKv: fc.option(kv, { nil: undefined }) }), {
     minLength: 1,
   });
-  check(
+  await check(
     fc.record({ header, watchId: fc.nat().map(BigInt), fragment: fc.boolean(), events }),
     (given) => {
       const message = create(WatchResponseSchema, given);

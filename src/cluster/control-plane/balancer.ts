@@ -186,7 +186,7 @@ export class Balancer implements Component {
   async #probeLoop(backend: BackendState): Promise<void> {
     const { signal } = this.#stop;
     const { probeTimeout = PROBE_TIMEOUT } = this.#options;
-    for (let wasEverReady = false; !signal.aborted; ) {
+    for (let wasEverReady = false; !signal.aborted;) {
       const began = performance.now();
       backend.hasSentData = false;
       try {

@@ -3,7 +3,7 @@ import {
   createPrivateKey,
   generateKeyPair,
   generateKeyPairSync,
-  type KeyPairKeyObjectResult,
+  type KeyObject,
 } from "node:crypto";
 import { promisify } from "node:util";
 
@@ -23,14 +23,19 @@ export const isKeyAlgorithm = (name: unknown): name is KeyAlgorithm =>
 
 const generate = promisify(generateKeyPair);
 
+export interface SigningKeys {
+  publicKey: KeyObject;
+  privateKey: KeyObject;
+}
+
 /** Works off the main thread, because an RSA key can take seconds. */
-export function generateSigningKeys(algorithm: KeyAlgorithm): Promise<KeyPairKeyObjectResult> {
+export function generateSigningKeys(algorithm: KeyAlgorithm): Promise<SigningKeys> {
   const options = keyAlgorithms[algorithm];
   return "namedCurve" in options ? generate("ec", options) : generate("rsa", options);
 }
 
 /** Generates keys of the same type and size as a private key in PEM. */
-export function generateKeysLike(pem: string): KeyPairKeyObjectResult {
+export function generateKeysLike(pem: string): SigningKeys {
   const { modulusLength, namedCurve } = createPrivateKey(pem).asymmetricKeyDetails!;
   return modulusLength
     ? generateKeyPairSync("rsa", { modulusLength })

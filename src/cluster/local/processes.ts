@@ -193,7 +193,7 @@ export async function waitForPart(
   answers: () => Promise<unknown>,
 ): Promise<void> {
   const report = sayChanges();
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     const missing = missingPart(local, wanted);
     const node =
       missing === "kubelet" && wanted.index > 0 ? nodeName(local.cluster, wanted.index) : undefined;

@@ -39,7 +39,7 @@ function tryReplace(file: string, { uid, gid, mode }: Stats, text: string): bool
 }
 
 function writeAt(fd: number, bytes: Uint8Array, position: number): void {
-  for (let done = 0; done < bytes.length; )
+  for (let done = 0; done < bytes.length;)
     done += writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 

@@ -180,7 +180,7 @@ async function killSupervisors(cluster: Cluster): Promise<boolean> {
 export async function terminateMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
   // Repeat, because the supervisor and the main process can each restart the other just before
   // exiting.
-  for (let again = true; again; ) {
+  for (let again = true; again;) {
     again = await killSupervisors(cluster);
     const current = dir.read();
     const main =

@@ -4,7 +4,7 @@ import { createPublicKey } from "node:crypto";
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { certificatesIn, findIssuer, publicPem } from "../../platform/crypto/certificate.ts";
 import * as files from "../../platform/files.ts";
 import { seed } from "../../testing/seed.ts";
@@ -94,7 +94,7 @@ function rotate(machines: readonly DataDir[], writes: number): void {
   }
 }
 
-test("machines start and accept each other after a kill at any write, and the next rotation leaves only its keys", () => {
+test("machines start and accept each other after a kill at any write, and the next rotation leaves only its keys", async () => {
   const property = fc.property(fc.array(fc.nat(36), { minLength: 1, maxLength: 3 }), (kills) => {
     const first = newMachine();
     const before = start(first);
@@ -105,7 +105,7 @@ test("machines start and accept each other after a kill at any write, and the ne
       for (const { uses, accepts } of loaded.slice(1)) expect(accepts).toBe(uses);
     }
   });
-  fc.assert(property, { seed, numRuns: Number(process.env.KUBUN_CASES ?? 8) });
+  await fc.assert(property, { seed, numRuns: Number(process.env.KUBUN_CASES ?? 8) });
 }, 300_000);
 
 test("control planes rotate one at a time, and then the workers in batches", () => {

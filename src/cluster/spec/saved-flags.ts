@@ -54,7 +54,7 @@ export async function checkSavedFlags(
   const isSaved = ({ key, name }: Flag): boolean =>
     !changedNames(stored[key] ?? [], spec[key] ?? []).includes(name);
   const lines: string[] = [];
-  for (let rest = spec; ; ) {
+  for (let rest = spec; ;) {
     try {
       await check(rest);
       break;

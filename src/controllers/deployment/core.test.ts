@@ -1,6 +1,6 @@
 // Tests the steps of a rolling update, and that no order of events violates its bounds.
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
 import { computeHash, equalIgnoreHash } from "../framework/hash.ts";
 import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
@@ -206,7 +206,7 @@ describe("a rolling update goes through these sizes", () => {
   }
 });
 
-test("a rollout stays within its bounds and completes, in whatever order pods become available or fail", () => {
+test("a rollout stays within its bounds and completes, in whatever order pods become available or fail", async () => {
   const step = fc.record({
     what: fc.constantFrom("ready", "fail", "settle", "reconcile"),
     which: fc.nat(3),
@@ -216,7 +216,7 @@ test("a rollout stays within its bounds and completes, in whatever order pods be
     fc.integer({ min: 0, max: 4 }),
     fc.constantFrom("0%", "10%", "25%", "50%", "100%"),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 12 }),
       bound,

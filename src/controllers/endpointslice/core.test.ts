@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { reconcileEndpoints } from "../endpoints/core.ts";
@@ -212,14 +212,14 @@ test("250 pods fill three slices, and deleting a pod takes one write", () => {
   expect(reconcile(service(), many.slice(1), slices).map((w) => w.op)).toEqual(["update"]);
 });
 
-test("after any pod changes, slices hold each pod once and stay within their limit, and a second sync writes nothing", () => {
+test("after any pod changes, slices hold each pod once and stay within their limit, and a second sync writes nothing", async () => {
   const pods = fc.uniqueArray(
     fc.record({ n: fc.nat(30), ready: fc.boolean(), port: fc.constantFrom(8080, 9090) }),
     {
       selector: (p) => p.n,
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(pods, { minLength: 1, maxLength: 6 }),
       fc.integer({ min: 1, max: 5 }),

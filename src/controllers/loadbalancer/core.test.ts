@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
 import { type AddressPlan, LOAD_BALANCER_CLASS, planAddresses } from "./core.ts";
@@ -98,13 +98,13 @@ test("addresses are released when the Service is deleted, changes type or moves 
   expect(planOf(service({ loadBalancerClass: LOAD_BALANCER_CLASS })).toAllocate).toEqual(held);
 });
 
-test("allocated addresses are unique and valid, and an exhausted CIDR is reported", () => {
+test("allocated addresses are unique and valid, and an exhausted CIDR is reported", async () => {
   const step = fc.record({
     name: fc.nat(19),
     wanted: fc.boolean(),
     asked: fc.option(fc.integer({ min: 0, max: 15 }), { nil: undefined }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const holders = new Map<string, number>();
       const ingresses = new Map<number, string[]>();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   formatNetwork,
   type Network,
@@ -9,14 +9,14 @@ import {
 } from "../../api/rules/ip.ts";
 import { CidrSet } from "./cidr-set.ts";
 
-test("a subnet is free exactly if no held CIDR overlaps it", () => {
+test("a subnet is free exactly if no held CIDR overlaps it", async () => {
   const range = parseNetwork("10.244.0.0/21");
   const subnets = Array.from({ length: 8 }, (_, i) => nthSubnet(range, 24, i));
   const brought = fc
     .tuple(fc.integer({ min: 22, max: 26 }), fc.nat())
     .map(([prefix, i]) => nthSubnet(range, prefix, i % 2 ** (prefix - range.prefix)));
   const step = fc.oneof(fc.constant("allocate" as const), brought, fc.nat(7));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const set = new CidrSet(range, 24);
       const held: Network[] = [];

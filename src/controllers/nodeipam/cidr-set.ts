@@ -42,7 +42,7 @@ export class CidrSet {
 
   /** Returns the next subnet that nobody holds, which the caller must occupy. */
   nextFree(): Network | undefined {
-    for (let skipped = 0; skipped < this.capacity; ) {
+    for (let skipped = 0; skipped < this.capacity;) {
       const index = (this.#next + skipped) % this.capacity;
       const span = this.#spans.find(([first, last]) => first <= index && index <= last);
       if (!span && !this.#holders.has(index)) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isActive } from "../../api/rules/pods.ts";
 import { leastAdvancedPods, podsToDelete } from "../framework/ranking.ts";
@@ -165,13 +165,13 @@ test("the status counts active, ready and available pods, and is written only wh
   expect(calculateStatus(s, 4, failed, pods, undefined, now)).toEqual(status);
 });
 
-test("whatever order events come in, the pods end at the wanted number and never exceed it", () => {
+test("whatever order events come in, the pods end at the wanted number and never exceed it", async () => {
   // "see" delivers the oldest event to the cache, "sync" reconciles, the others change the world.
   const step = fc.constantFrom("see", "see", "sync", "kill", "scale");
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 120 }),
-      fc.infiniteStream(fc.nat(12)),
+      fc.iterator(fc.nat(12), { minLength: Number.POSITIVE_INFINITY }),
       (steps, numbers) => {
         const real = new Map<string, coreV1.Pod>();
         const cache = new Map<string, coreV1.Pod>();
@@ -214,10 +214,10 @@ test("whatever order events come in, the pods end at the wanted number and never
           else if (s === "sync") sync();
           else if (s === "kill") {
             const names = [...real.keys()];
-            const name = names[numbers.next().value % Math.max(1, names.length)];
+            const name = names[numbers.next().value! % Math.max(1, names.length)];
             if (name) drop(name);
           } else {
-            wanted = numbers.next().value;
+            wanted = numbers.next().value!;
             maxReplicas = Math.max(maxReplicas, wanted);
           }
           expect([...real.values()].filter(isActive).length).toBeLessThanOrEqual(maxReplicas);

@@ -26,7 +26,7 @@ export function tokenize(
       line: at,
       ...(file ? { file } : {}),
     });
-  for (let i = 0; i < text.length; ) {
+  for (let i = 0; i < text.length;) {
     const c = text[i]!;
     if (c === "\n") {
       line++;

@@ -63,7 +63,7 @@ function parseAnswerRewrites(
   let auto = false;
   if (args.length > 0 && args[0] !== "answer")
     throw directiveError(at, `expected "answer", got ${JSON.stringify(args[0])}`);
-  for (let i = 0; i < args.length; ) {
+  for (let i = 0; i < args.length;) {
     if (args[i] === "answer") i++;
     const field = args[i++];
     if (field === "auto") auto = true;

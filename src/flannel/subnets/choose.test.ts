@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   addressCount,
   formatAddress,
@@ -110,7 +110,7 @@ test("with dual stack a host gets a subnet of each family", () => {
   );
 });
 
-test("free subnets never overlap a leased one", () => {
+test("free subnets never overlap a leased one", async () => {
   const range = {
     network: parseNetwork("10.5.0.0/20"),
     subnetLen: 26,
@@ -122,7 +122,7 @@ test("free subnets never overlap a leased one", () => {
     .map(({ at, prefix }) =>
       parseNetwork(`${formatAddress({ family: "IPv4", value: at })}/${prefix}`),
     );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(block, { maxLength: 12 }),
       fc.integer({ min: 1, max: 80 }),

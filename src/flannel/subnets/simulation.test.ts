@@ -115,7 +115,7 @@ async function history(seed: number): Promise<void> {
   const hosts = new Map<number, Host>();
   const ended: Promise<void>[] = [];
   const pass = async (ms: number) => {
-    for (const end = clock.elapsed() + ms; ; ) {
+    for (const end = clock.elapsed() + ms; ;) {
       for (let i = 0; i < 3; i++) await new Promise((resolve) => setImmediate(resolve));
       const left = end - clock.elapsed();
       if (left <= 0) return;

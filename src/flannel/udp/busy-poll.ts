@@ -63,7 +63,7 @@ export class BusyPoll {
 
   /** Returns whether a descriptor became ready within the window. */
   #poll(start: number): boolean {
-    for (let before = start; before - start < POLL_WINDOW_MS; ) {
+    for (let before = start; before - start < POLL_WINDOW_MS;) {
       // Yield first, because the process that received the last packet is often waiting in this
       // CPU's run queue.
       this.#poller.yield();

@@ -47,7 +47,7 @@ export function forward({ memory, tun, socket, wake }: WorkerTask, kernel: Forwa
   // Drops packets when the socket is full, as a router would. Blocking would stall the receive
   // path.
   const send = (messages: number, count: number) => {
-    for (let sent = 0; sent < count; ) {
+    for (let sent = 0; sent < count;) {
       const n = sendmmsg(
         socket,
         address(L.AREA_OUT + messages + sent * L.MESSAGE_BYTES),

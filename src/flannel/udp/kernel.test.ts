@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { socketAddress } from "../../platform/linux/datagram-socket.ts";
@@ -53,8 +53,8 @@ describe.each([
 ])("the %s build of the overlay's kernel", (_, candidates) => {
   const kernel = loadKernel(ours.memory, compileFirstSupported(candidates));
 
-  test("sends and answers the same as its twin in TypeScript, for any packets of the TUN device", () => {
-    fc.assert(
+  test("sends and answers the same as its twin in TypeScript, for any packets of the TUN device", async () => {
+    await fc.assert(
       fc.property(
         fc.array(arbitraryTunRead, { minLength: 1, maxLength: 12 }),
         fc.constantFrom(0, L.OFFLOAD_SEGMENT, EVERYTHING),
@@ -85,8 +85,8 @@ describe.each([
     }
   });
 
-  test("writes the same as its twin in TypeScript, for any datagrams of the socket", () => {
-    fc.assert(
+  test("writes the same as its twin in TypeScript, for any datagrams of the socket", async () => {
+    await fc.assert(
       fc.property(
         arbitraryReceiveBatch,
         fc.constantFrom(0, L.OFFLOAD_HEADER, EVERYTHING),

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { addressBits, contains, type Family, type Network, networkOf } from "../../api/rules/ip.ts";
 import { loadKernel } from "./kernel.ts";
@@ -37,7 +37,7 @@ for (const family of ["IPv4", "IPv6"] as const)
     );
     const name = new Uint8Array(16);
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         networksOf(family),
         fc.array(fc.bigInt(0n, 1100n), { maxLength: 20 }),
         async (networks, others) => {

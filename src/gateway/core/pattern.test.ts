@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RE2JS } from "re2js";
 import { literalPrefix } from "./pattern.ts";
 
@@ -15,7 +15,7 @@ test("the literal prefix stops before the first character that may be absent", (
   ]);
 });
 
-test("every match starts with the literal prefix", () => {
+test("every match starts with the literal prefix", async () => {
   const sources = textOf(
     "a",
     "b",
@@ -32,7 +32,7 @@ test("every match starts with the literal prefix", () => {
     ".",
     "(?i)",
   );
-  fc.assert(
+  await fc.assert(
     fc.property(sources, textOf("a", "b", "/"), (source, text) => {
       const matches = () => RE2JS.compile(source).testExact(text);
       fc.pre(!Error.isError(attempt(matches)));

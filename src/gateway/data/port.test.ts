@@ -120,7 +120,7 @@ describe("forwarding", () => {
   });
 
   test("gRPC reaches its backend over HTTP/2 and keeps its trailers; the gateway's errors are gRPC statuses", async () => {
-    const server = http2.createServer().on("stream", (stream, head) => {
+    const server = http2.createServer().on("stream", (stream: http2.ServerHttp2Stream, head) => {
       stream.respond({ ":status": 200, "x-te": head.te }, { waitForTrailers: true });
       stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "5" })).pipe(stream);
     });

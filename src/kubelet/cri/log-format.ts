@@ -77,7 +77,7 @@ function parseRecord(data: Buffer, start: number, end: number): LogLine | undefi
 
 /** Parses complete lines, skipping malformed ones and a trailing fragment. */
 export function* parseLogLines(data: Buffer): Generator<LogLine> {
-  for (let start = 0; start < data.length; ) {
+  for (let start = 0; start < data.length;) {
     const end = data.indexOf(NEWLINE, start);
     if (end < 0) return;
     const line = parseRecord(data, start, end);

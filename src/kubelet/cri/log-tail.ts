@@ -39,7 +39,7 @@ interface Block {
 
 /** Yields the file up to `end` in blocks, the last first. */
 async function* blocksBefore(file: FileHandle, end: number): AsyncGenerator<Block> {
-  for (let length = BLOCK; end > 0; ) {
+  for (let length = BLOCK; end > 0;) {
     const start = Math.max(0, end - length);
     const { buffer, bytesRead } = await file.read(
       Buffer.allocUnsafe(end - start),
@@ -100,7 +100,7 @@ async function unfinishedAt(file: FileHandle, path: string, offset: number): Pro
 async function offsetOfLines(file: FileHandle, size: number, lines: number): Promise<number> {
   let left = lines;
   for await (const { offset, data } of blocksBefore(file, size))
-    for (let end = data.lastIndexOf(NEWLINE) + 1; end > 0; ) {
+    for (let end = data.lastIndexOf(NEWLINE) + 1; end > 0;) {
       const start = data.subarray(0, end - 1).lastIndexOf(NEWLINE) + 1;
       const [record] = parseLogLines(data.subarray(start, end));
       if (record && !record.partial && left-- === 0) return offset + end;

@@ -90,7 +90,7 @@ export class NodeShutdown {
     const { log, groups } = this.#o;
     const { signal } = this.#stop;
     const totalGraceMs = groups.reduce((sum, { seconds }) => sum + seconds, 0) * 1000;
-    for (let wasConnected = false; !signal.aborted; ) {
+    for (let wasConnected = false; !signal.aborted;) {
       try {
         using logind = await Logind.connect(systemBusPath(), undefined, this.#o.clock);
         await logind.inhibit(totalGraceMs);

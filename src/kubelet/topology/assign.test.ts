@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { addAmounts } from "./amounts.ts";
@@ -164,7 +164,7 @@ test("full-pcpus-only refuses half a core", () => {
   ).toEqual(["SMTAlignmentError"]);
 });
 
-test("no CPU is ever assigned to two pods, and no NUMA node is overcommitted", () => {
+test("no CPU is ever assigned to two pods, and no NUMA node is overcommitted", async () => {
   const containers = (prefix: string, minLength: number) =>
     fc
       .array(fc.tuple(fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 5 })), {
@@ -180,7 +180,7 @@ test("no CPU is ever assigned to two pods, and no NUMA node is overcommitted", (
     topologyManagerPolicy: fc.constantFrom("none", "best-effort", "restricted", "single-numa-node"),
     topologyManagerScope: fc.constantFrom("container", "pod"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(policies, specs, (policy, pods) => {
       const given = admitted(policy, ...pods).flatMap((outcome, i) =>
         typeof outcome === "string" ? [] : [[pods[i]!, outcome] as const],

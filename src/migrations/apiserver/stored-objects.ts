@@ -107,7 +107,7 @@ export class StoredObjects {
     const isWanted = (kv: KeyValue): boolean =>
       !marks || decryptionErrorOf(kv) !== undefined || marks.test(text.decode(kv.value));
     for (const client of this.#stores.clients)
-      for (let key: Uint8Array | undefined = this.#storeKey(prefix); key; ) {
+      for (let key: Uint8Array | undefined = this.#storeKey(prefix); key;) {
         const { kvs, more } = await client.range(key, { end, limit: PAGE_SIZE, skipCount: true });
         const writes = kvs.filter(isWanted).flatMap((kv) => this.#writeFor(kv, change) ?? []);
         for (const batch of batchesOf(writes)) await this.#commitBatch(client, batch, change);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Maglev, tableSize } from "./maglev.ts";
 import { twin } from "./maglev-twin.ts";
 import { Picker, PickerTable } from "./picker.ts";
@@ -11,10 +11,10 @@ const backends = (n: number) =>
   Array.from({ length: n }, (_, i) => `10.244.${i >> 8}.${i & 255}:8080`);
 
 describe("Maglev", () => {
-  test("builds the same table as its twin in TypeScript, for any names", () => {
+  test("builds the same table as its twin in TypeScript, for any names", async () => {
     const kernel = new Maglev();
     const reference = new Maglev(twin);
-    fc.assert(
+    await fc.assert(
       fc.property(names, fc.constantFrom(61, 251, 1021), (n, size) => {
         expect(kernel.table(n, size)).toEqual(reference.table(n, size));
       }),
@@ -49,13 +49,13 @@ describe("Maglev", () => {
 });
 
 describe("Picker", () => {
-  test("picks the same backend as its twin in TypeScript, for any key", () => {
+  test("picks the same backend as its twin in TypeScript, for any key", async () => {
     const slots = new Maglev().table(backends(20));
     const pickers = [new Picker(), new Picker(twin)].map((picker) => {
       const table = new PickerTable(() => slots);
       return (key: Uint8Array) => picker.pick(table, key, key.length);
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 32 }), (key) => {
         expect(pickers[0]!(key)).toBe(pickers[1]!(key));
       }),

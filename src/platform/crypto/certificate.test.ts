@@ -27,7 +27,7 @@ function openssl(files: Record<string, string>, ...args: string[]): { code: numb
   try {
     for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content);
     const p = Bun.spawnSync(["openssl", ...args], { cwd: dir, stdout: "pipe", stderr: "pipe" });
-    return { code: p.exitCode, out: p.stdout.toString() + p.stderr.toString() };
+    return { code: p.exitCode!, out: p.stdout.toString() + p.stderr.toString() };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

@@ -183,7 +183,7 @@ export class ResponseReader {
 
   /** A line without its LF or CRLF. */
   async #line(): Promise<string> {
-    for (let line = ""; ; ) {
+    for (let line = ""; ;) {
       if (this.#buffered === 0 && (await this.isAtEnd())) throw unexpectedEnd();
       const end = this.#chunks[0]!.indexOf(NEWLINE) + 1;
       const part = this.#take(end || this.#buffered);

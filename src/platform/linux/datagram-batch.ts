@@ -126,7 +126,7 @@ export class DatagramBatch {
   send(fd: number): void {
     const count = this.#replies;
     this.#replies = 0;
-    for (let sent = 0, tries = 0; sent < count; ) {
+    for (let sent = 0, tries = 0; sent < count;) {
       const n = libc().sendmmsg(fd, this.#out.headerPointer(sent), count - sent, 0);
       if (n > 0) {
         sent += n;

@@ -142,13 +142,13 @@ export class Netlink implements Disposable {
 
   /** Reads replies until `handle` returns true. */
   #receive(handle: (type: number, sequence: number, body: Buffer) => boolean): void {
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
       if (length === -1) {
         if (errno() === Errno.EINTR) continue;
         throw new SystemError("read of rtnetlink", errno());
       }
-      for (let at = 0; at + HEADER_SIZE <= length; ) {
+      for (let at = 0; at + HEADER_SIZE <= length;) {
         const size = this.#buffer.readUInt32LE(at);
         const body = this.#buffer.subarray(at + HEADER_SIZE, at + size);
         if (handle(this.#buffer.readUInt16LE(at + 4), this.#buffer.readUInt32LE(at + 8), body))

@@ -90,7 +90,7 @@ function readBatchError(fd: number, changes: number): NftBatchError | undefined 
       if (errno() === Errno.EAGAIN && answered) return first;
       throw new SystemError("answer to a change of nftables", errno());
     }
-    for (let at = 0; at + HEADER + 4 <= length; ) {
+    for (let at = 0; at + HEADER + 4 <= length;) {
       const response = buffer.subarray(at, at + buffer.readUInt32LE(at));
       at += Math.max(HEADER, (response.length + 3) & ~3);
       if (response.readUInt16LE(4) !== NLMSG_ERROR) continue;

@@ -34,7 +34,7 @@ export function countRules(
     writeDescriptor(fd, request);
     // The kernel sends a dump in parts of up to this size.
     const response = Buffer.allocUnsafe(32_768);
-    for (let count = 0, flags = 0; ; ) {
+    for (let count = 0, flags = 0; ;) {
       const length = readDescriptor(fd, response);
       for (let at = 0; at < length; at += (response.readUInt32LE(at) + 3) & ~3, count++) {
         const type = response.readUInt16LE(at + 4);

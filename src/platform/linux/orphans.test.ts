@@ -7,7 +7,7 @@ import { adoptOrphans } from "./orphans.ts";
 test("orphans are reaped, and direct children's exit codes are preserved, even on a busy event loop", async () => {
   adoptOrphans();
   const busy = setInterval(() => {
-    for (const end = performance.now() + 10; performance.now() < end; );
+    for (const end = performance.now() + 10; performance.now() < end;);
   }, 10);
   try {
     const codes = Array.from({ length: 15 }, (_, i) => i);

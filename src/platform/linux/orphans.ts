@@ -66,7 +66,7 @@ export function adoptOrphans(): void {
   process.on("SIGCHLD", () => void reap());
   // On exit, reap everything: the zombies would go to PID 1, and exit codes no longer matter.
   process.on("exit", () => {
-    for (let pid = zombie(); pid !== undefined && reapOne(pid); ) pid = zombie();
+    for (let pid = zombie(); pid !== undefined && reapOne(pid);) pid = zombie();
   });
   adopting = true;
   // If this process is PID 1, it may already have zombies.

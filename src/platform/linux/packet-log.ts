@@ -107,7 +107,7 @@ export class PacketLog implements Disposable {
    * @param onPacket gets the rule's prefix and the IP packet, which is valid only during the call
    */
   read(max: number, onPacket: (prefix: string, packet: Buffer) => void): void {
-    for (let count = 0; count < max; ) {
+    for (let count = 0; count < max;) {
       const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
       if (length < 0) {
         const code = errno();
@@ -127,7 +127,7 @@ export class PacketLog implements Disposable {
   #parse(attributes: Buffer, onPacket: (prefix: string, packet: Buffer) => void): void {
     let prefix = "";
     let packet: Buffer | undefined;
-    for (let at = 0; at + 4 <= attributes.length; ) {
+    for (let at = 0; at + 4 <= attributes.length;) {
       const [size, type] = [attributes.readUInt16LE(at), attributes.readUInt16LE(at + 2)];
       if (type === packetAttributes.PREFIX)
         prefix = attributes.toString("latin1", at + 4, at + size - 1);

@@ -75,7 +75,7 @@ export class RouteEvents implements Disposable {
         found = true;
         continue;
       }
-      for (let at = 0; at + 16 <= length && !found; ) {
+      for (let at = 0; at + 16 <= length && !found;) {
         const size = this.#buffer.readUInt32LE(at);
         found =
           this.#buffer.readUInt32LE(at + 12) !== this.#ignoredPortId &&

@@ -1,6 +1,6 @@
 // @integration
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { splitAtOffsets } from "../testing/cut.ts";
@@ -574,7 +574,7 @@ test("parsing does not depend on chunk boundaries", async () => {
       return { path: `/${path}`, body: chunks.join(""), value, text };
     });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(request, { maxLength: 6 }),
       fc.array(fc.nat(400), { maxLength: 30 }),
       async (requests, cutPoints) => {

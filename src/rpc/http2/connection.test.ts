@@ -1,6 +1,6 @@
 // @integration
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copyBytes } from "../../platform/bytes.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
@@ -82,7 +82,7 @@ function pair(options: { client?: ConnectionOptions; server?: ConnectionOptions 
   );
   /** Moves bytes in both directions, split at `cutPoints`, until neither side has output. */
   const run = (cutPoints: number[] = [], limit = Number.POSITIVE_INFINITY) => {
-    for (let moved = true; moved; ) {
+    for (let moved = true; moved;) {
       moved = false;
       for (const [from, to] of [
         [client, server],
@@ -185,10 +185,10 @@ describe("a request", () => {
     expect(got.ended).toBe(true);
   });
 
-  test("carries any amount of data both ways through any windows, however bytes are cut", () => {
+  test("carries any amount of data both ways through any windows, however bytes are cut", async () => {
     const sizes = fc.array(fc.integer({ min: 0, max: 300_000 }), { minLength: 1, maxLength: 4 });
     const cutPoints = fc.array(fc.nat(), { maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         sizes,
         sizes,
@@ -464,14 +464,14 @@ describe("a peer that breaks the protocol", () => {
     expect(server.error?.code).toBe(ErrorCode.ENHANCE_YOUR_CALM);
   });
 
-  test("causes at most an HTTP/2 error, whatever it sends", () => {
+  test("causes at most an HTTP/2 error, whatever it sends", async () => {
     const anyFrame = fc.tuple(
       fc.integer({ min: 0, max: 10 }),
       fc.integer({ min: 0, max: 63 }),
       fc.integer({ min: 0, max: 6 }),
       fc.uint8Array({ maxLength: 40 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyFrame, { maxLength: 30 }), (frames) => {
         const bytes = raw((out) => {
           headers(out, 1, get, 4);

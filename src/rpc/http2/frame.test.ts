@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copyBytes } from "../../platform/bytes.ts";
 import { Output } from "../model/output.ts";
 import { splitAtOffsets } from "../testing/cut.ts";
@@ -12,8 +12,8 @@ const frame = fc.record({
   payload: fc.uint8Array({ maxLength: 300 }),
 });
 
-test("frames come out whole, wherever the bytes are cut", () => {
-  fc.assert(
+test("frames come out whole, wherever the bytes are cut", async () => {
+  await fc.assert(
     fc.property(
       fc.array(frame, { maxLength: 10 }),
       fc.array(fc.nat(), { maxLength: 30 }),
@@ -46,8 +46,8 @@ test("a frame over the limit is refused before it is read", () => {
   expect(() => reader.push(Uint8Array.of(0, 0, 0, 1))).toThrow("frame of 16385 bytes");
 });
 
-test("output keeps its order while it grows and is taken", () => {
-  fc.assert(
+test("output keeps its order while it grows and is taken", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.uint8Array({ maxLength: 50 }), fc.nat(60)), { maxLength: 50 }),
       (steps) => {

@@ -3,7 +3,7 @@
 //
 // @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { connect, createClient } from "../client.ts";
@@ -204,7 +204,7 @@ describe("a connection", () => {
     return connection;
   };
 
-  test("of a server survives mutated client sessions", () => {
+  test("of a server survives mutated client sessions", async () => {
     const bytes = clientSession();
     const run = ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const connection = server();
@@ -212,10 +212,10 @@ describe("a connection", () => {
         connection.receive(piece);
       check(connection);
     };
-    fc.assert(fc.property(session, run), { numRuns: rounds(1500) });
+    await fc.assert(fc.property(session, run), { numRuns: rounds(1500) });
   });
 
-  test("of a client survives mutated server sessions", () => {
+  test("of a client survives mutated server sessions", async () => {
     const bytes = serverSession();
     const run = ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const connection = new Connection("client", { wake() {} });
@@ -230,12 +230,12 @@ describe("a connection", () => {
       // Each request has one outcome.
       for (const { ended, failures } of watched) expect(failures).toBe(ended ? 0 : 1);
     };
-    fc.assert(fc.property(session, run), { numRuns: rounds(1500) });
+    await fc.assert(fc.property(session, run), { numRuns: rounds(1500) });
   });
 
   for (const role of ["server", "client"] as const) {
-    test(`of a ${role} survives random frames`, () => {
-      fc.assert(
+    test(`of a ${role} survives random frames`, async () => {
+      await fc.assert(
         fc.property(frames, (list) => {
           const connection = role === "server" ? server() : new Connection("client", { wake() {} });
           if (role === "client")
@@ -252,8 +252,8 @@ describe("a connection", () => {
     });
   }
 
-  test("decodes any header block or says COMPRESSION_ERROR", () => {
-    fc.assert(
+  test("decodes any header block or says COMPRESSION_ERROR", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 }), (blocks) => {
         const decoder = new HpackDecoder(512, 2000);
         for (const block of blocks) {
@@ -317,10 +317,10 @@ describe("a gRPC server on a socket", () => {
       else peer.closeGracefully();
       expect((await client.range({ key: new Uint8Array(5) })).count).toBe(5n);
     };
-    await fc.assert(fc.asyncProperty(session, play), { numRuns: rounds(100) });
+    await fc.assert(fc.property(session, play), { numRuns: rounds(100) });
     Bun.gc(true);
     const before = process.memoryUsage.rss();
-    await fc.assert(fc.asyncProperty(session, play), { numRuns: rounds(400) });
+    await fc.assert(fc.property(session, play), { numRuns: rounds(400) });
     await untilTrue(() => running === 0);
     Bun.gc(true);
     expect(process.memoryUsage.rss() - before).toBeLessThan(64 * 1024 * 1024);
@@ -348,7 +348,7 @@ describe("a gRPC client on a socket", () => {
       );
       for (const outcome of await Promise.all(calls)) expect(["OK", "RpcError"]).toContain(outcome);
     };
-    await fc.assert(fc.asyncProperty(session, play), { numRuns: rounds(200) });
+    await fc.assert(fc.property(session, play), { numRuns: rounds(200) });
     server.stop(true);
   });
 });

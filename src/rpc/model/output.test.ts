@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copyBytes } from "../../platform/bytes.ts";
 import { Output } from "./output.ts";
 
-test("appended data is read in order, whatever the sizes", () => {
+test("appended data is read in order, whatever the sizes", async () => {
   const step = fc.oneof(
     fc.record({ add: fc.integer({ min: 0, max: 5000 }) }),
     fc.record({ add: fc.integer({ min: 0, max: 600_000 }) }),
     fc.record({ take: fc.double({ min: 0, max: 1, noNaN: true }) }),
     fc.constant({ take: 1 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 40 }),
       fc.integer({ min: 1, max: 300 }),

@@ -113,7 +113,7 @@ export class Stream {
    */
   dequeue(length: number, out: Output): void {
     let at = out.reserve(length);
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const first = this.queue[0]!;
       const take = Math.min(left, first.length - this.queueOffset);
       out.bytes.set(

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { constants, createDeflate, deflateSync, inflateRawSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copyBytes } from "../../platform/bytes.ts";
 import { rounds } from "../../testing/seed.ts";
 import { channelPair } from "../testing/channel.ts";
@@ -59,7 +59,7 @@ describe("inflate", () => {
       strategy: fc.constantFrom(constants.Z_DEFAULT_STRATEGY, constants.Z_FIXED),
     });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(piece, { minLength: 1, maxLength: 12 }),
         options,
         async (pieces, options) => {
@@ -81,8 +81,8 @@ describe("inflate", () => {
       expect(inflater.push(part)).toEqual(pieces[i]!);
   });
 
-  test("rejects corrupt or oversized input with an inflate error", () => {
-    fc.assert(
+  test("rejects corrupt or oversized input with an inflate error", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (noise, header) => {
         const inflater = new Inflater(dictionary, 10_000);
         try {
@@ -108,8 +108,8 @@ describe("header blocks", () => {
     { maxKeys: 8 },
   );
 
-  test("round-trip in sequence", () => {
-    fc.assert(
+  test("round-trip in sequence", async () => {
+    await fc.assert(
       fc.property(fc.array(headers, { maxLength: 10 }), (blocks) => {
         const [writer, reader] = [new HeaderWriter(), new HeaderReader()];
         for (const block of blocks)
@@ -160,7 +160,7 @@ describe("connections", () => {
   test("carry streams with headers and data both ways, however bytes are cut", async () => {
     const data = fc.array(fc.uint8Array({ maxLength: 3000 }), { maxLength: 5 });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(data, data), { minLength: 1, maxLength: 4 }),
         fc.array(fc.nat(), { maxLength: 40 }),
         async (plan, cutPoints) => {
@@ -246,7 +246,7 @@ describe("connections", () => {
     expect(stream.write(bytes("x"))).toBeUndefined();
   });
 
-  test("arbitrary bytes are accepted or close the connection, without throwing", () => {
+  test("arbitrary bytes are accepted or close the connection, without throwing", async () => {
     const frame = fc
       .tuple(fc.integer({ min: 0, max: 12 }), fc.uint8Array({ maxLength: 40 }))
       .map(([type, payload]) =>
@@ -254,7 +254,7 @@ describe("connections", () => {
           ? payload
           : new Uint8Array([0x80, 3, 0, type, 0, 0, 0, payload.length, ...payload]),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 20 }), (frames) => {
         const { a, b, run } = channelPair();
         new SpdyConnection("server", b, { stream: (stream) => stream.accept() });

@@ -37,7 +37,7 @@ export function channelPair() {
   a.other = b;
   b.other = a;
   const run = (cutPoints: readonly number[] = []) => {
-    for (let moved = true; moved; ) {
+    for (let moved = true; moved;) {
       moved = false;
       for (const end of [a, b]) {
         if (end.out.length === 0 || end.other.paused) continue;

@@ -67,7 +67,7 @@ export function splice(from: number, to: number, limit: number): Spliced {
     const sent = Math.max(0, libc().splice(pipe[0]!, null, to, null, count, SPLICE_F_NONBLOCK));
     if (sent === count) continue;
     const unsent = Buffer.allocUnsafeSlow(count - sent);
-    for (let at = 0; at < unsent.length; ) at += readDescriptor(pipe[0]!, unsent.subarray(at));
+    for (let at = 0; at < unsent.length;) at += readDescriptor(pipe[0]!, unsent.subarray(at));
     return { taken, unsent };
   }
   return { taken, unsent: empty };

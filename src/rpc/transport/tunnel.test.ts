@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Socket } from "../../platform/runtime/model/sockets.ts";
 import { rounds } from "../../testing/seed.ts";
 import { NodeChannel } from "../remotecommand/node.ts";
@@ -19,10 +19,10 @@ function recordingTunnel(limit: number): { tunnel: Tunnel; writes: Buffer[] } {
   return { tunnel: new Tunnel(socket as unknown as Socket<unknown>, new Uint8Array(0)), writes };
 }
 
-test("tunnels keep their own bytes in order when their sockets accept only part of a write", () => {
+test("tunnels keep their own bytes in order when their sockets accept only part of a write", async () => {
   const sizes = fc.array(fc.oneof(fc.nat(10), fc.nat(300_000)), { maxLength: 6 });
   const sender = fc.record({ sizes, limit: fc.integer({ min: 10_000, max: 400_000 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(sender, { minLength: 2, maxLength: 2 }), (senders) => {
       const all = senders.map(({ sizes, limit }) => ({
         ...recordingTunnel(limit),

@@ -1,7 +1,7 @@
 // @integration
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copyBytes } from "../../platform/bytes.ts";
 import { rounds } from "../../testing/seed.ts";
 import { splitAtOffsets } from "../testing/cut.ts";
@@ -24,7 +24,7 @@ function parse(pieces: Uint8Array[], masked = true, maxSize?: number): Event[] {
   return events;
 }
 
-test("messages and pings come out whole, masked or not, wherever the bytes are cut", () => {
+test("messages and pings come out whole, masked or not, wherever the bytes are cut", async () => {
   const message = fc.tuple(
     fc.constantFrom(Opcode.TEXT, Opcode.BINARY, Opcode.PING),
     fc.oneof(
@@ -33,7 +33,7 @@ test("messages and pings come out whole, masked or not, wherever the bytes are c
     ),
     fc.uint8Array({ minLength: 4, maxLength: 4 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(message, { maxLength: 6 }),
       fc.array(fc.nat(), { maxLength: 20 }),

@@ -109,7 +109,7 @@ export class FrameParser {
    * @throws {WebSocketError} where the peer breaks the protocol
    */
   push(chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const used = this.#restLength === 0 ? this.#frame(chunk, at) : 0;
       at += used > 0 ? used : this.#continueFrame(chunk, at);
     }

@@ -32,7 +32,7 @@ async function spool(entry: TarEntry, file: string): Promise<void> {
   const fd = openSync(file, "wx", 0o600);
   try {
     for await (const { at, bytes } of entry.content())
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += writeSync(fd, bytes, done, bytes.length - done, at + done);
     ftruncateSync(fd, entry.size);
   } finally {

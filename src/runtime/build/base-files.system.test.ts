@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { lacks } from "../../testing/needs.ts";
 import { unpackLayer } from "../images/layer.ts";
 import { MergedLayers } from "../images/merged-layers.ts";
@@ -84,7 +84,7 @@ test.skipIf(lacks("root"))("both readers agree on arbitrary layers", async () =>
       return kind === "file" ? path : path + kind;
     });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.array(text, { maxLength: 4 }), { minLength: 1, maxLength: 3 }),
       async (layers) => {
         const paths = all.map((path) => `/${path}`);

@@ -88,7 +88,7 @@ export function parseDockerfile(text: string): Dockerfile {
     if (isBlank(lines[at]!)) continue;
     const line = at + 1;
     let joined = lines[at]!.replace(continued, "");
-    for (let continues = continued.test(lines[at]!); continues && at + 1 < lines.length; ) {
+    for (let continues = continued.test(lines[at]!); continues && at + 1 < lines.length;) {
       const next = lines[++at]!;
       if (isBlank(next)) continue;
       joined += next.replace(continued, "");

@@ -14,7 +14,7 @@ const CHUNK = 1 << 18;
 function* contentOf(source: string, size: number): Generator<Uint8Array> {
   const fd = openSync(bytesOf(source), "r");
   try {
-    for (let left = size; left > 0; ) {
+    for (let left = size; left > 0;) {
       const chunk = Buffer.allocUnsafe(Math.min(left, CHUNK));
       const read = readSync(fd, chunk);
       if (read === 0) throw new Error(`${quoted(source)} was truncated while it was being read`);

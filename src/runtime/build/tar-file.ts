@@ -30,7 +30,7 @@ export class TarFile implements Disposable {
     try {
       const chunk = Buffer.alloc(Math.min(size, CHUNK));
       // The file may grow, but the header with its size is already written.
-      for (let left = size; left > 0; ) {
+      for (let left = size; left > 0;) {
         const read = readSync(fd, chunk, 0, Math.min(left, chunk.length), null);
         if (read === 0) throw new Error(`${quoted(source)} was truncated while it was being read`);
         this.#write(chunk.subarray(0, read));
@@ -53,7 +53,7 @@ export class TarFile implements Disposable {
   }
 
   #write(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(this.#fd, bytes, at);
     this.#hash.update(bytes);
     this.size += bytes.length;
   }

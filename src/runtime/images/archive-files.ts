@@ -37,7 +37,7 @@ async function writeFile(path: string, entry: TarEntry): Promise<void> {
   const fd = openSync(path, "w");
   try {
     for await (const { at, bytes } of entry.content())
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += writeSync(fd, bytes, done, bytes.length - done, at + done);
   } finally {
     closeSync(fd);

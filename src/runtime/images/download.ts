@@ -54,7 +54,7 @@ class PartialBlob implements Disposable {
       throw new DigestMismatch(
         `blob ${digest} is larger than the ${size} bytes that its manifest specifies`,
       );
-    for (let at = 0; at < chunk.length; ) at += writeSync(this.#fd, chunk, at);
+    for (let at = 0; at < chunk.length;) at += writeSync(this.#fd, chunk, at);
     this.#count(chunk);
   }
 

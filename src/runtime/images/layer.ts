@@ -234,7 +234,7 @@ class LayerWriter {
     try {
       let end = 0;
       for await (const { at, bytes } of entry.content()) {
-        for (let done = 0; done < bytes.length; )
+        for (let done = 0; done < bytes.length;)
           done += writeSync(fd, bytes, done, bytes.length - done, at + done);
         end = at + bytes.length;
         this.size += bytes.length;

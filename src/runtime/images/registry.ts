@@ -190,7 +190,7 @@ export class Puller {
     session: Session,
     top: Buffer,
   ): Promise<{ manifest: Manifest; nested: Buffer[] }> {
-    for (const nested: Buffer[] = []; nested.length <= MAX_INDEX_DEPTH; ) {
+    for (const nested: Buffer[] = []; nested.length <= MAX_INDEX_DEPTH;) {
       const value = parseManifest(nested.at(-1) ?? top);
       if (isManifest(value)) return { manifest: value, nested };
       if (!isIndex(value)) throw unsupportedManifest(value);

@@ -68,7 +68,7 @@ export async function withRetries<T>(
   attempt: () => Promise<T>,
   { clock, isLastHost, signal, progress }: RetryOptions,
 ): Promise<T> {
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     const before = progress?.();
     try {
       return await attempt();

@@ -106,7 +106,7 @@ class Input {
     if (first.length === length) return Buffer.from(first.buffer, first.byteOffset, length);
     const all = Buffer.alloc(length);
     all.set(first);
-    for (let at = first.length; at < length; ) {
+    for (let at = first.length; at < length;) {
       const part = await this.readUpTo(length - at);
       if (part === undefined) throw new TarError(truncated);
       all.set(part, at);
@@ -117,7 +117,7 @@ class Input {
 
   /** Skips `length` bytes. Returns false if the archive ends before that. */
   async skip(length: number): Promise<boolean> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       if (this.#chunk.length === 0 && this.#seek !== undefined) {
         const passed = this.#seek(left);
         this.position += passed;
@@ -198,7 +198,7 @@ type Records = [key: string, value: string][];
 /** Parses the records of a pax extended header, each of the form "length key=value". */
 function paxRecords(content: Buffer): Records {
   const records: Records = [];
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     const space = content.indexOf(32, at);
     const length = Number(content.toString("latin1", at, space));
     const line = content.toString("latin1", space + 1, at + length - 1);
@@ -371,7 +371,7 @@ class Reader {
 
   async *#content(map: readonly Extent[]): AsyncGenerator<ContentChunk> {
     for (const [start, length] of map) {
-      for (let at = start; at < start + length; ) {
+      for (let at = start; at < start + length;) {
         const bytes =
           this.#left === 0
             ? undefined
@@ -411,7 +411,7 @@ class Reader {
         numbers.push(number(block, at + i * 24, 12), number(block, at + i * 24 + 12, 12));
     };
     read(header, 386, 4);
-    for (let more = header[482] !== 0; more; ) {
+    for (let more = header[482] !== 0; more;) {
       const block = await this.#input.readFull(BLOCK);
       if (block === undefined) throw new TarError("the archive ends in the middle of an entry");
       read(block, 0, 21);

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   ContainerConfigSchema,
   LinuxContainerResourcesSchema,
@@ -344,8 +344,8 @@ describe("users", () => {
       "unable to find group who",
     );
   });
-  test("no content of the files breaks the lookup", () => {
-    fc.assert(
+  test("no content of the files breaks the lookup", async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.string(), (p, g) => {
         const { uid, gid } = resolveUser({ ...ask, uid: 12 }, p, g);
         expect(uid).toBe(12);

@@ -1,6 +1,6 @@
 // Compares the allocator with a brute-force search, and with results from upstream's allocator.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";
 import { withRuleTaints } from "../../api/rules/device-taints.ts";
@@ -88,7 +88,7 @@ const exactly = (
 });
 const selecting = (expression: string) => ({ selectors: [{ cel: { expression } }] });
 
-test("finds an allocation whenever one exists", () => {
+test("finds an allocation whenever one exists", async () => {
   const device = fc.record({
     model: fc.constantFrom("a", "b"),
     numa: fc.nat(2),
@@ -103,7 +103,7 @@ test("finds an allocation whenever one exists", () => {
     together: fc.boolean(),
     apart: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(device, { maxLength: 6 }),
       fc.array(claim, { minLength: 1, maxLength: 2 }),

@@ -56,7 +56,7 @@ export function* visitKeyValuesAt(
   revision: number,
   visit: (v: Version) => void,
 ): Generator<void, void> {
-  for (let start: string | undefined = ""; start !== undefined; ) {
+  for (let start: string | undefined = ""; start !== undefined;) {
     let next: string | undefined;
     let seen = 0;
     keys.scan({ start, end: undefined }, (record, key) => {

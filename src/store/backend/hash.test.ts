@@ -5,7 +5,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EtcdClient } from "../../client/etcd/grpc.ts";
 import type { Op } from "../../client/etcd/store-client.ts";
 import { connect, createClient } from "../../rpc/client.ts";
@@ -57,7 +57,7 @@ const opOf = (o: { put?: number; size?: number; delete?: number; all?: true }): 
 describe.skipIf(lacks("etcd"))("compared with Debian's etcd", () => {
   test("HashKV matches at every revision, after any compaction", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(op, { minLength: 8, maxLength: 30 }),
         fc.double({ min: 0, max: 1, noNaN: true }),
         async (ops, share) => {

@@ -1,6 +1,6 @@
 // Exports a state machine to an etcd backend file, and loads it again.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copyBytes } from "../../platform/bytes.ts";
 import { collectVersions } from "../backend/collect.ts";
 import {
@@ -152,8 +152,8 @@ function visibleState(state: StateMachine) {
   };
 }
 
-test("keys, revisions, history and leases survive any history", () => {
-  fc.assert(
+test("keys, revisions, history and leases survive any history", async () => {
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const state = new StateMachine();
       run(state, commands);

@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fnv64a } from "../../api/rules/hash.ts";
 import { copyBytes } from "../../platform/bytes.ts";
 import { lacks } from "../../testing/needs.ts";
@@ -78,8 +78,8 @@ const pairs = fc.uniqueArray(fc.tuple(fc.uint8Array({ minLength: 1, maxLength: 6
   selector: ([k]) => Buffer.from(k).toString("hex"),
 });
 
-test("any pairs round-trip", () => {
-  fc.assert(
+test("any pairs round-trip", async () => {
+  await fc.assert(
     fc.property(fc.array(pairs, { maxLength: 5 }), (buckets) => {
       const given = Object.fromEntries(buckets.map((p, i): [string, Pair[]] => [`bucket${i}`, p]));
       const file = write(given);
@@ -106,7 +106,7 @@ test("trees of several levels have the precomputed size", () => {
   expect(Buffer.from(found[31_337]!.value).toString()).toBe("value 31337");
 });
 
-test("a damaged file is either read, or rejected with its name and offset", () => {
+test("a damaged file is either read, or rejected with its name and offset", async () => {
   const many = Array.from(
     { length: 400 },
     (_, i): Pair => [bytes(`key${String(i).padStart(8, "0")}`), new Uint8Array(100)],
@@ -126,7 +126,7 @@ test("a damaged file is either read, or rejected with its name and offset", () =
   expect(read(oneMeta).key!.length).toBe(400);
   oneMeta[PAGE_SIZE + 20] = 9;
   expect(() => read(oneMeta)).toThrow(CorruptFile);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(file.length - 1), fc.nat(7), (at, bit) => {
       const damaged = Uint8Array.from(file);
       damaged[at]! ^= 1 << bit;

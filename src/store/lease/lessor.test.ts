@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Lessor, MIN_TTL } from "./lessor.ts";
 
-test("leases expire when their time is over and no sooner, however they are renewed", () => {
+test("leases expire when their time is over and no sooner, however they are renewed", async () => {
   const step = fc.record({
     id: fc.bigInt(1n, 6n),
     ttl: fc.integer({ min: 0, max: 8 }),
     what: fc.constantFrom("grant", "renew", "wait", "remove"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const lessor = new Lessor();
       const expiry = new Map<bigint, { at: number; ttl: number }>();

@@ -1,6 +1,6 @@
 // Checks Log and Disk against simple models.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WriteTracker } from "./disk.ts";
 import { type Entry, EntryType } from "./entry.ts";
 import { Inflight } from "./inflight.ts";
@@ -25,8 +25,8 @@ const logOf = (list: readonly number[]) =>
 const termsOf = (log: Log) =>
   Array.from({ length: log.last - log.base.index }, (_, i) => log.termAt(log.base.index + 1 + i));
 
-test("merging a leader's entries yields the leader's log, and keeps matching entries", () => {
-  fc.assert(
+test("merging a leader's entries yields the leader's log, and keeps matching entries", async () => {
+  await fc.assert(
     fc.property(terms, terms, fc.nat(), fc.nat(), (own, leaders, at, count) => {
       const log = logOf(own);
       // By log matching, the logs agree exactly as far as their terms do.
@@ -55,8 +55,8 @@ test("a committed entry is never truncated", () => {
   expect(termsOf(log)).toEqual([1, 1, 2]);
 });
 
-test("finding where two logs diverge takes at most one probe per term", () => {
-  fc.assert(
+test("finding where two logs diverge takes at most one probe per term", async () => {
+  await fc.assert(
     fc.property(terms, terms, (leaderTerms, theirs) => {
       const [leader, follower] = [logOf(leaderTerms), logOf(theirs)];
       const divergence = leaderTerms.findIndex((t, i) => theirs[i] !== t);
@@ -78,8 +78,8 @@ test("finding where two logs diverge takes at most one probe per term", () => {
   );
 });
 
-test("a compacted log knows the term of its base, and what comes after", () => {
-  fc.assert(
+test("a compacted log knows the term of its base, and what comes after", async () => {
+  await fc.assert(
     fc.property(terms, fc.nat(), (list, at) => {
       const log = logOf(list);
       const index = at % (list.length + 1);
@@ -99,14 +99,14 @@ test("a slice is bounded in bytes, but has one entry at the least", () => {
   expect(log.slice(2, 3).map((e) => e.index)).toEqual([2, 3]);
 });
 
-test("entries that count as durable survive any crash", () => {
+test("entries that count as durable survive any crash", async () => {
   const step = fc.oneof(
     fc.record({ do: fc.constant("append" as const), n: fc.integer({ min: 1, max: 3 }) }),
     fc.record({ do: fc.constant("replace" as const), back: fc.integer({ min: 1, max: 4 }) }),
     fc.record({ do: fc.constant("give" as const) }),
     fc.record({ do: fc.constant("finish" as const) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const disk = new WriteTracker(0);
       // Entries are unique numbers, so a rewritten entry differs from the original.
@@ -156,8 +156,8 @@ test("a suffix that was overwritten and written again is durable with the last w
   expect(disk.durableIndex).toBe(8);
 });
 
-test("in-flight messages and bytes are counted correctly when the ring wraps", () => {
-  fc.assert(
+test("in-flight messages and bytes are counted correctly when the ring wraps", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(3), fc.nat(100)), { maxLength: 200 }), (steps) => {
       const inflight = new Inflight(40, 2000);
       let model: { index: number; bytes: number }[] = [];

@@ -1,6 +1,6 @@
 // Checks quorums against their definition, by trying every subset of the members.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   applyConfChange,
   bootstrap,
@@ -25,8 +25,8 @@ const isMajority = (of: readonly bigint[], some: ReadonlySet<bigint>) =>
 const isQuorum = (c: Configuration, some: ReadonlySet<bigint>) =>
   isMajority(c.voters, some) && isMajority(c.outgoing, some);
 
-test("the quorum value is the largest that a quorum has reached", () => {
-  fc.assert(
+test("the quorum value is the largest that a quorum has reached", async () => {
+  await fc.assert(
     fc.property(
       configuration,
       fc.array(fc.nat(20), { minLength: 8, maxLength: 8 }),
@@ -43,8 +43,8 @@ test("the quorum value is the largest that a quorum has reached", () => {
   );
 });
 
-test("an election is won with a quorum, lost when none is possible, and pending otherwise", () => {
-  fc.assert(
+test("an election is won with a quorum, lost when none is possible, and pending otherwise", async () => {
+  await fc.assert(
     fc.property(
       configuration,
       fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 8, maxLength: 8 }),
@@ -84,8 +84,8 @@ function subsets(of: readonly bigint[]): Set<bigint>[] {
   );
 }
 
-test("the quorums of consecutive configurations always intersect", () => {
-  fc.assert(
+test("the quorums of consecutive configurations always intersect", async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(id, { minLength: 1, maxLength: 4 }),
       fc.array(change, { maxLength: 6 }),
@@ -118,6 +118,8 @@ test("the quorums of consecutive configurations always intersect", () => {
   );
 });
 
-test("a conf change is read back as it was written", () => {
-  fc.assert(fc.property(change, (c) => expect(decodeConfChange(encodeConfChange(c))).toEqual(c)));
+test("a conf change is read back as it was written", async () => {
+  await fc.assert(
+    fc.property(change, (c) => expect(decodeConfChange(encodeConfChange(c))).toEqual(c)),
+  );
 });

@@ -1,7 +1,7 @@
 // Compares the hand-written codec with the one generated from the .proto file.
 import { expect, test } from "bun:test";
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WireError } from "../../api/codec/wire.ts";
 import { MessageBatchSchema, type MessageSchema } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import { rounds } from "../../testing/seed.ts";
@@ -192,8 +192,8 @@ function generated(m: Message): MessageInitShape<typeof MessageSchema> {
   return { ...head, body: bodyOf() };
 }
 
-test("messages are read back as they were written, by this codec and by the generated one", () => {
-  fc.assert(
+test("messages are read back as they were written, by this codec and by the generated one", async () => {
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 4 }), (messages) => {
       const ours = encodeMessages(messages);
       expect(decodeMessages(ours)).toEqual(messages);
@@ -205,12 +205,12 @@ test("messages are read back as they were written, by this codec and by the gene
   );
 });
 
-test("snapshot metadata round-trips", () => {
-  fc.assert(fc.property(meta, (m) => expect(decodeMeta(encodeMeta(m))).toEqual(m)));
+test("snapshot metadata round-trips", async () => {
+  await fc.assert(fc.property(meta, (m) => expect(decodeMeta(encodeMeta(m))).toEqual(m)));
 });
 
-test("truncated or corrupted bytes either decode or throw WireError", () => {
-  fc.assert(
+test("truncated or corrupted bytes either decode or throw WireError", async () => {
+  await fc.assert(
     fc.property(
       fc.array(message, { minLength: 1, maxLength: 3 }),
       fc.nat(),

@@ -81,7 +81,7 @@ export function scanLog(dataDir: string, dir: string = join(dataDir, "wal")): Sc
     else log.damage.push(damageIn(path, bytes, 0, Math.min(SEGMENT_HEADER_SIZE, bytes.length)));
     log.identity ??= header;
     let reached = header && { end: SEGMENT_HEADER_SIZE, nextFrame: header.firstFrame };
-    for (let at = SEGMENT_HEADER_SIZE; at < bytes.length; ) {
+    for (let at = SEGMENT_HEADER_SIZE; at < bytes.length;) {
       const sequence =
         (at === SEGMENT_HEADER_SIZE ? header?.firstFrame : undefined) ??
         decodeFrameHeader(bytes, at)?.sequence ??
@@ -158,7 +158,7 @@ export function scanSnapshot(dir: string): ScannedSnapshot | undefined {
     if (!(error instanceof CorruptFile)) throw error;
     snapshot.damage.push(damageIn(path, bytes, 0, Math.min(FILE_HEADER_SIZE, bytes.length)));
   }
-  for (let at = FILE_HEADER_SIZE; ; ) {
+  for (let at = FILE_HEADER_SIZE; ;) {
     let next = at;
     while (next < bytes.length && !chunkAt(bytes, next)) next++;
     const chunk = chunkAt(bytes, next);

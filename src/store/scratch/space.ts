@@ -51,7 +51,7 @@ export class ScratchSpace {
     const extent = this.#allocate(bytes);
     try {
       if (this.#users.length > this.#filePages) this.#resize();
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += progress("write", this.#file.write(...this.#part(extent, bytes, done)));
     } catch (error) {
       this.free(extent);
@@ -74,7 +74,7 @@ export class ScratchSpace {
       const filePages = this.#users.length;
       if (filePages !== this.#filePages) await this.#file.resizeOnPool(filePages * this.#pageBytes);
       this.#filePages = filePages;
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += progress("write", await this.#file.writeOnPool(...this.#part(all, bytes, done)));
     } catch (error) {
       for (const extent of extents) this.free(extent);
@@ -86,7 +86,7 @@ export class ScratchSpace {
   /** Throws unless the file has the bytes that were written. */
   read(extent: Extent): Uint8Array {
     const bytes = new Uint8Array(extent.length);
-    for (let done = 0; done < bytes.length; )
+    for (let done = 0; done < bytes.length;)
       done += progress("read", this.#file.read(...this.#part(extent, bytes, done)));
     return verified(extent, bytes);
   }
@@ -94,7 +94,7 @@ export class ScratchSpace {
   /** Like `read`, without blocking. It may fail if the extent is freed meanwhile. */
   async readOnPool(extent: Extent): Promise<Uint8Array> {
     const bytes = new Uint8Array(extent.length);
-    for (let done = 0; done < bytes.length; )
+    for (let done = 0; done < bytes.length;)
       done += progress("read", await this.#file.readOnPool(...this.#part(extent, bytes, done)));
     return verified(extent, bytes);
   }

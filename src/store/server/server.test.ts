@@ -345,7 +345,7 @@ describe("a watch stream", () => {
       create({ ...range, filters: [1], fragment: true, prevKv: true }),
     ]);
     const byId = new Map<bigint, WatchResponse[]>();
-    for (let events = 0; events < 3 + 4; ) {
+    for (let events = 0; events < 3 + 4;) {
       const r = await s.next();
       events += r.events.length;
       byId.set(r.watchId, [...(byId.get(r.watchId) ?? []), r]);

@@ -69,7 +69,7 @@ async function runLifecycle(channel: Channel, metricsUrl: string) {
   expect(compacted.dbSize).toBeGreaterThanOrEqual(full.dbSize);
   // Wait until the sizes are stable.
   let metrics = new Map() as ReturnType<typeof parseMetrics>;
-  for (let before: Sizes | undefined; !Bun.deepEquals(before, compacted); ) {
+  for (let before: Sizes | undefined; !Bun.deepEquals(before, compacted);) {
     before = compacted;
     metrics = parseMetrics(await (await fetch(metricsUrl)).text());
     compacted = await sizesWhen("freed", channel, (s) => s.inUse < history / 2);

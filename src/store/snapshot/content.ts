@@ -60,7 +60,7 @@ function* chunksOf(state: StateMachine, head: Head): Generator<Chunk> {
   yield head;
   const { compactRevision, revision } = head.head;
   const packer = new Packer();
-  for (let start: string | undefined = ""; start !== undefined && compactRevision > 0; ) {
+  for (let start: string | undefined = ""; start !== undefined && compactRevision > 0;) {
     let next: string | undefined;
     let seen = 0;
     state.mvcc.keys.scan({ start, end: undefined }, (record: KeyRecord, key) => {

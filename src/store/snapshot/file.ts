@@ -241,7 +241,7 @@ function bindCodec(e: { encode(value: unknown): Uint8Array; decode(bytes: Uint8A
 
 /** Appends on the thread pool. */
 export async function writeAll(fd: number, bytes: Uint8Array): Promise<void> {
-  for (let at = 0; at < bytes.length; )
+  for (let at = 0; at < bytes.length;)
     at += await new Promise<number>((resolve, reject) =>
       write(fd, bytes, at, bytes.length - at, null, (error, count) =>
         error ? reject(error) : resolve(count),

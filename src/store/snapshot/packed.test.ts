@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";
 import { keyBytes } from "../mvcc/key.ts";
 import { Version } from "../mvcc/types.ts";
@@ -44,9 +44,9 @@ const fields = (v: Version) => [
   v.subRevision,
 ];
 
-test("versions round-trip, regardless of the previous chunk", () => {
+test("versions round-trip, regardless of the previous chunk", async () => {
   const packer = new Packer();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(version, { maxLength: 40 }),
       fc.integer({ min: 1, max: 60 }),

@@ -144,7 +144,7 @@ export class Snapshots {
   async #prune(): Promise<void> {
     const { compaction, compactionPause } = this.#metrics;
     const start = performance.now();
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       // Also wait before the first step, because watchers still need the events that were applied
       // with the compaction.
       await nextTurn();

@@ -1,6 +1,6 @@
 // Checks reads, watches, log replay and snapshots against the model, over random histories.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runSync } from "../../platform/time/steps.ts";
 import { hashKv } from "../backend/hash.ts";
 import { decodeCommand, encodeCommand } from "../model/codec.ts";
@@ -230,8 +230,8 @@ class Run {
   }
 }
 
-test("random histories read and watch as the model says, and replay and snapshot to the same store", () => {
-  fc.assert(
+test("random histories read and watch as the model says, and replay and snapshot to the same store", async () => {
+  await fc.assert(
     fc.property(
       fc.array(step, { minLength: 1, maxLength: 40 }),
       fc.nat(40),

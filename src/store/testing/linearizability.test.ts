@@ -1,6 +1,6 @@
 // @integration
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   assertLinearizable,
   checkLinearizable,
@@ -175,7 +175,7 @@ function byBruteForce(operations: readonly Operation[]): boolean {
   );
 }
 
-test("agrees with trying every order, for any small history", () => {
+test("agrees with trying every order, for any small history", async () => {
   const value = fc.constantFrom("a", "b", "c");
   const maybe = fc.option(value);
   const action = fc.oneof(
@@ -213,7 +213,7 @@ test("agrees with trying every order, for any small history", () => {
       } as Operation;
     });
   const seen = { yes: 0, no: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { minLength: 2, maxLength: 6 }), (operations) => {
       const expected = byBruteForce(operations);
       seen[expected ? "yes" : "no"]++;
@@ -296,8 +296,8 @@ function randomFrom(seed: number): () => number {
   };
 }
 
-test("accepts the history of a sequential store, and rejects it when one response is changed", () => {
-  fc.assert(
+test("accepts the history of a sequential store, and rejects it when one response is changed", async () => {
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       const random = randomFrom(seed);
       const operations = history(random, { clients: 8, keys: 2, operations: 150, lost: 4 });

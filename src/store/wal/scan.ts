@@ -100,7 +100,7 @@ export function findFrame(bytes: Uint8Array, after: number, sequence: number): n
 function looksTorn(bytes: Uint8Array, at: number, header: FrameHeader | undefined): boolean {
   const size = header ? frameBytes(header.bodyBytes) : FRAME_HEADER_SIZE;
   if (at + size > bytes.length) return true;
-  for (let from = at; from < at + size; ) {
+  for (let from = at; from < at + size;) {
     const to = Math.min((Math.floor(from / SECTOR) + 1) * SECTOR, at + size);
     if (allZero(bytes, from, to) && to - from >= 8) return true;
     from = to;

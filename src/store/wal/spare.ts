@@ -91,7 +91,7 @@ export class SpareSegment {
     try {
       if (!preallocate(fd, 0, this.#bytes)) return false;
       const zeros = new Uint8Array(Math.min(WRITE_BYTES, this.#bytes));
-      for (let at = 0; at < this.#bytes; ) {
+      for (let at = 0; at < this.#bytes;) {
         at += await writeAsync(fd, zeros, Math.min(zeros.length, this.#bytes - at), at);
         await fdatasync(fd);
         if (this.#path !== path) return false;

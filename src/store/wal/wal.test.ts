@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { until } from "../../testing/until.ts";
 import { TestDisk } from "../testing/disk.ts";
@@ -44,7 +44,7 @@ test("CRC-32C matches the standard check value", () => {
 
 test("entries of any size, the identity and the hard state round-trip", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.array(fc.uint8Array({ maxLength: 5000 }), { maxLength: 5 }), { maxLength: 10 }),
       fc.integer({ min: 4096, max: 20_000 }),
       async (batches, segmentBytes) => {
@@ -118,7 +118,7 @@ test("a flipped bit anywhere in acknowledged data is rejected, with the file and
   const dir = await written([1, 2, 1]);
   const path = join(dir, files(dir)[0]!);
   const contents = readFileSync(path);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: contents.length - 1 }),
       fc.integer({ min: 0, max: 7 }),
@@ -184,7 +184,7 @@ test("segments are released once a snapshot covers them, and not before", async 
 
 test("a new leader's entries overwrite the log from their index on, across segments and snapshots", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(
         fc.record({
           back: fc.nat(6),

@@ -291,7 +291,7 @@ export class Wal {
   #write(bytes: Uint8Array, offset: number): void {
     const path = this.#segments.at(-1)!.path;
     try {
-      for (let at = 0; at < bytes.length; )
+      for (let at = 0; at < bytes.length;)
         at += writeSync(this.#fd, bytes, at, bytes.length - at, offset + at);
     } catch (error) {
       const failure = this.#recordFailure(`write to ${path}`, error);

@@ -7,7 +7,7 @@ import {
   type MessageInitShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   DeleteRangeRequestSchema,
   DeleteRangeResponseSchema,
@@ -233,14 +233,14 @@ const logged = (t: TxnRequest) =>
   );
 
 /** Checks that both decoders agree, also on corrupted bytes. */
-function agrees<D extends DescMessage, T>(
+async function agrees<D extends DescMessage, T>(
   desc: D,
   messages: fc.Arbitrary<MessageInitShape<D>>,
   read: (b: Uint8Array) => T | undefined,
   reference: (b: Uint8Array) => T,
   shown: (value: T) => unknown,
-): void {
-  fc.assert(
+): Promise<void> {
+  await fc.assert(
     fc.property(messages, corruption, (init, how) => {
       const message = corrupted(toBinary(desc, create(desc, init)), how);
       const found = read(message);
@@ -251,33 +251,39 @@ function agrees<D extends DescMessage, T>(
   );
 }
 
-test("the fast path decodes like protobuf-es, or falls back to it", () => {
+test("the fast path decodes like protobuf-es, or falls back to it", async () => {
   const pb =
     <D extends DescMessage>(desc: D) =>
     (b: Uint8Array) =>
       fromBinary(desc, b);
-  agrees(
+  await agrees(
     PutRequestSchema,
     put,
     readPutRequest as (b: Uint8Array) => Op | undefined,
     (b) => putOf(pb(PutRequestSchema)(b)),
     plain,
   );
-  agrees(
+  await agrees(
     RangeRequestSchema,
     range,
     readRangeRequest as (b: Uint8Array) => Op | undefined,
     (b) => rangeOf(pb(RangeRequestSchema)(b)),
     plain,
   );
-  agrees(
+  await agrees(
     DeleteRangeRequestSchema,
     deletion,
     readDeleteRequest as (b: Uint8Array) => Op | undefined,
     (b) => deleteOf(pb(DeleteRangeRequestSchema)(b)),
     plain,
   );
-  agrees(TxnRequestSchema, txn, readTxnRequest, (b) => txnOf(pb(TxnRequestSchema)(b)), plainTxn);
+  await agrees(
+    TxnRequestSchema,
+    txn,
+    readTxnRequest,
+    (b) => txnOf(pb(TxnRequestSchema)(b)),
+    plainTxn,
+  );
 });
 
 test("typical client requests take the fast path", () => {
@@ -310,8 +316,8 @@ test("typical client requests take the fast path", () => {
   expect(readTxnRequest(of(TxnRequestSchema, update))).toBeDefined();
 });
 
-test("a log entry that is the request itself decodes to the proposed operation", () => {
-  fc.assert(
+test("a log entry that is the request itself decodes to the proposed operation", async () => {
+  await fc.assert(
     fc.property(txn, put, fc.constantFrom(0, 8), (t, p, headroom) => {
       const request = toBinary(TxnRequestSchema, create(TxnRequestSchema, t));
       const read = readTxnRequest(request);
@@ -418,8 +424,8 @@ const identity = fc.record({
   raftTerm: fc.integer({ min: 1, max: 2 ** 33 }),
 });
 
-test("responses are encoded as by protobuf-es", () => {
-  fc.assert(
+test("responses are encoded as by protobuf-es", async () => {
+  await fc.assert(
     fc.property(
       identity,
       answer,
@@ -476,8 +482,8 @@ const events = fc.array(
   { minLength: 1, maxLength: 5 },
 );
 
-test("events are encoded as by protobuf-es, with the predicted size", () => {
-  fc.assert(
+test("events are encoded as by protobuf-es, with the predicted size", async () => {
+  await fc.assert(
     fc.property(
       identity,
       revision,

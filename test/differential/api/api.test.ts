@@ -231,7 +231,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
               ? parseKubernetesVersion(servers.versions.kubun)
               : undefined;
           const reports: string[] = [];
-          for (let requests = 0; requests < requestsPerSample; ) {
+          for (let requests = 0; requests < requestsPerSample;) {
             const { steps, finding } = await player.play(
               randomScript(kind, sample, random, emulated),
             );

@@ -52,7 +52,7 @@ for (const [title, create, breakages] of [
         // A fault with a known cause has to be reported, even while its component still works.
         const works = async (): Promise<boolean> =>
           !breakage.cause && deploy(name).then(Boolean, () => false);
-        for (let isLate = false; !isLate; ) {
+        for (let isLate = false; !isLate;) {
           isLate = performance.now() - began > PROMISED_DELAY;
           if ((await isReported(breakage)) || (await works())) return;
           await Bun.sleep(500);

@@ -3,7 +3,7 @@
 //
 // @needs time
 import { test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { containers, hosts, isExhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed as firstSeed } from "../../../src/testing/seed.ts";
 import { clusterActions } from "../support/commands/cluster-actions.ts";
@@ -70,7 +70,7 @@ for (let seed = firstSeed; seed < firstSeed + cases; seed++) {
     `sequence ${seed}, on ${isSingle ? "one machine" : "several machines"}${hasKind ? " with kind" : ""}, loses nothing and leaves nothing`,
     async () => {
       let runs = 0;
-      const property = fc.asyncProperty(sequences, async (steps) => {
+      const property = fc.property(fc.noBias(sequences), async (steps) => {
         if (runs++ > shrinkRuns) return;
         const taken: string[] = [];
         await Sequence.play(String(seed), names, async (sequence) => {
@@ -83,12 +83,10 @@ for (let seed = firstSeed; seed < firstSeed + cases; seed++) {
         console.log(`${seed}: ${taken.join("; ")}`);
       });
       // The first values of neighboring seeds are alike.
-      const { failed, errorInstance } = await fc.check(property, {
+      await fc.assert(property, {
         seed: Bun.hash.crc32(String(seed)),
         numRuns: 1,
-        unbiased: true,
       });
-      if (failed) throw errorInstance;
     },
     TIMEOUT,
   );

@@ -9,7 +9,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../../src/api/object.ts";
 import { arbitraryPolicy } from "../../../src/calico/felix/testing/random.ts";
@@ -80,7 +80,11 @@ interface Round {
   may(attempt: ConnectionAttempt): boolean;
 }
 
-function kubernetesRounds(all: readonly ModelPod[], podCidr: string, seed: number): Round[] {
+async function kubernetesRounds(
+  all: readonly ModelPod[],
+  podCidr: string,
+  seed: number,
+): Promise<Round[]> {
   const policy = arbitraryPolicy({
     namespaces: Object.keys(teams),
     teams: ["red", "blue"],
@@ -99,7 +103,7 @@ function kubernetesRounds(all: readonly ModelPod[], podCidr: string, seed: numbe
     maxLength: 4,
     selector: (p) => `${p.metadata.namespace}/${p.metadata.name}`,
   });
-  return [[], ...fc.sample(several, { seed, numRuns: 8 })].map((policies) => {
+  return [[], ...(await fc.sample(several, { seed, numRuns: 8 }))].map((policies) => {
     const world: World = { namespaces: teams, policies };
     return {
       policies: policies.map((object) => ({ of: networkPolicies, object: object as KubeObject })),
@@ -115,7 +119,11 @@ const tiers: ModelTier[] = [
   { name: "default", order: 1_000_000, defaultAction: "Deny" },
 ];
 
-function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): Round[] {
+async function calicoRounds(
+  all: readonly ModelPod[],
+  podCidr: string,
+  seed: number,
+): Promise<Round[]> {
   const endOf = ({ namespace, labels, ip, ports }: ModelPod): ModelEndpoint => ({
     namespace,
     labels,
@@ -138,7 +146,7 @@ function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): 
     maxLength: 5,
     selector: (p) => `${p.namespace}/${p.name}`,
   });
-  return fc.sample(several, { seed, numRuns: 8 }).map((policies) => {
+  return (await fc.sample(several, { seed, numRuns: 8 })).map((policies) => {
     const world: CalicoWorld = {
       namespaces: teams,
       accounts: {},
@@ -257,7 +265,7 @@ test.each(rows)(
         spec,
       } as KubeObject);
     }
-    for (const { policies, may } of roundsOf(all, cluster.state.podCidr, seed)) {
+    for (const { policies, may } of await roundsOf(all, cluster.state.podCidr, seed)) {
       const placed = policies.map(({ of, object }) => ({
         object,
         at: {

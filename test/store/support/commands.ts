@@ -9,7 +9,7 @@ export interface CommandResult {
 
 export function run(...command: string[]): CommandResult {
   const p = Bun.spawnSync(command, { stdout: "pipe", stderr: "pipe" });
-  return { code: p.exitCode, out: p.stdout.toString(), err: p.stderr.toString() };
+  return { code: p.exitCode!, out: p.stdout.toString(), err: p.stderr.toString() };
 }
 
 /** Returns the command's stdout. Throws if it fails. */

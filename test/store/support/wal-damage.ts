@@ -37,7 +37,7 @@ export function frames(member: Member): Frame[] {
     .sort()) {
     const file = join(dir, name);
     const bytes = readFileSync(file);
-    for (let at = SEGMENT_HEADER_SIZE; ; ) {
+    for (let at = SEGMENT_HEADER_SIZE; ;) {
       const header = decodeFrameHeader(bytes, at);
       if (!header) break;
       found.push({

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KubeObject } from "../../object.ts";
 import { referenceFields } from "./fields.ts";
 import { type IsListed, referenceGraph } from "./graph.ts";
@@ -54,11 +54,11 @@ test("a target of a kind that could not be listed is unknown, and not missing", 
   expect(faultsOf([service, pod], () => false)).toEqual([]);
 });
 
-test("a value of any type in a reference field gives a name or nothing", () => {
+test("a value of any type in a reference field gives a name or nothing", async () => {
   const rows = Object.entries(referenceFields).flatMap(([kind, fields]) =>
     fields.map(([path]) => ({ kind, path })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...rows), fc.jsonValue(), fc.nat(9), (row, value, depth) => {
       const [group, kind] = row.kind.split("/");
       const fields = row.path

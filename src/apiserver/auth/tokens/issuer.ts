@@ -1,7 +1,7 @@
 // An OIDC issuer's discovery document and signing keys, cached as in kube-apiserver
 // (github.com/coreos/go-oidc).
 
-import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
+import { createPublicKey, type KeyObject, type webcrypto } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { compactVerify } from "jose/jws/compact/verify";
 import { struct } from "../../../api/codec/go-types.ts";
@@ -40,6 +40,8 @@ interface SigningKey {
   readonly id: unknown;
   readonly key: KeyObject;
 }
+
+type JsonWebKey = webcrypto.JsonWebKey & { kid?: string };
 
 /**
  * Imports a JWK. Returns an empty list for an unsupported key, so that the issuer's other keys

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { rounds } from "../../../testing/seed.ts";
@@ -31,7 +31,7 @@ const { value, schema } = fc.letrec<{ value: Json; schema: JSONSchemaProps }>((t
   ),
 }));
 
-test("an object that fits its schema is left alone by pruning and defaulting", () => {
+test("an object that fits its schema is left alone by pruning and defaulting", async () => {
   let fitting = 0;
   const property = fc.property(
     fc.dictionary(names, value, { minKeys: 1 }),
@@ -46,6 +46,6 @@ test("an object that fits its schema is left alone by pruning and defaulting", (
       return deepEqual(next, object);
     },
   );
-  fc.assert(property, { numRuns: rounds(3000) });
+  await fc.assert(property, { numRuns: rounds(3000) });
   expect(fitting).toBeGreaterThan(300);
 });

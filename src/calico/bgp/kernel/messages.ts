@@ -120,7 +120,7 @@ export interface KernelRoute {
 }
 
 function* attributes(bytes: Buffer): Generator<{ type: number; value: Buffer }> {
-  for (let at = 0; at + 4 <= bytes.length; ) {
+  for (let at = 0; at + 4 <= bytes.length;) {
     const length = bytes.readUInt16LE(at);
     if (length < 4) return;
     yield { type: bytes.readUInt16LE(at + 2) & 0x3fff, value: bytes.subarray(at + 4, at + length) };
@@ -162,7 +162,7 @@ export function decodeRoute(body: Buffer): KernelRoute | undefined {
 
 function nextHops(value: Buffer): KernelRoute["gateways"] {
   const found: KernelRoute["gateways"] = [];
-  for (let at = 0; at + 8 <= value.length; ) {
+  for (let at = 0; at + 8 <= value.length;) {
     const length = value.readUInt16LE(at);
     if (length < 8) break;
     const link = value.readUInt32LE(at + 4);

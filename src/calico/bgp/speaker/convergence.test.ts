@@ -9,7 +9,7 @@ const networkOf = (n: number) => `10.${n + 1}.0.0/26`;
 /** Traces a packet to its destination, a dead end, or a loop. */
 function follow(network: Simulation, from: Node, prefix: string): string {
   const visited = new Set<string>();
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     if (visited.has(at.ip)) return "loop";
     visited.add(at.ip);
     const next = at.routes().get(prefix);

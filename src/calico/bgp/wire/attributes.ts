@@ -64,7 +64,7 @@ const isList = (value: Uint8Array, size: number) => value.length > 0 && value.le
 /** Returns undefined for an unknown, empty or truncated segment, or for AS 0 (RFC 7607). */
 function readPath(value: Uint8Array, size: 2 | 4): AsSegment[] | undefined {
   const path: AsSegment[] = [];
-  for (let at = 0; at < value.length; ) {
+  for (let at = 0; at < value.length;) {
     const [type, count] = [value[at]!, value[at + 1] ?? 0];
     const end = at + 2 + count * size;
     if ((type !== Segment.set && type !== Segment.sequence) || count === 0 || end > value.length)
@@ -224,7 +224,7 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): DecodedAt
     );
     treatAsWithdraw ||= fault === "withdraw";
   };
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const [flags, type] = [bytes[at]!, bytes[at + 1]!];
     const head = flags & Flag.extended ? 4 : 3;
     const length = head === 4 ? (bytes[at + 2]! << 8) | bytes[at + 3]! : bytes[at + 2]!;

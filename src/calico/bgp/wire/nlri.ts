@@ -27,7 +27,7 @@ export function eachPrefix(
   { bytes, hasPathIds }: Nlri,
   visit: (path: number, length: number, at: number) => void,
 ): void {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     let path = 0;
     if (hasPathIds) {
       path =

@@ -71,7 +71,7 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
   const parser = new CapabilityParser();
   for (const { type, value } of parameters(body)) {
     if (type !== CAPABILITIES) throw new BgpError(Code.open, Open.unsupportedParameter);
-    for (let at = 0; at < value.length; ) {
+    for (let at = 0; at < value.length;) {
       const end = at + 2 + (value[at + 1] ?? Number.POSITIVE_INFINITY);
       if (end > value.length) throw new BgpError(Code.open);
       parser.add(value[at]!, value.subarray(at + 2, end));
@@ -93,7 +93,7 @@ function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
   if (body.length !== start + length) throw new BgpError(Code.open);
   const found = [];
   const head = extended ? 3 : 2;
-  for (let at = start; at < body.length; ) {
+  for (let at = start; at < body.length;) {
     const end = at + head + (extended ? getUint16(body, at + 1) : body[at + 1]!);
     // If the parameter is truncated, `end` is NaN or too large. The negated comparison catches both
     // cases.

@@ -123,7 +123,7 @@ export function encodeAnnouncements(
   if (usesClassicNlri) {
     const start = ATTRIBUTES + list.length;
     if (start + MAX_PREFIX_BYTES > MAX_MESSAGE_LENGTH) return undefined;
-    for (let at = 0; at < prefixes.count; ) {
+    for (let at = 0; at < prefixes.count;) {
       writeU16(HEADER_LENGTH + 2, list.length);
       buffer.set(list, ATTRIBUTES);
       const { next, end } = fill(prefixes, at, start, MAX_MESSAGE_LENGTH);
@@ -147,7 +147,7 @@ export function encodeAnnouncements(
   ];
   const limit = MAX_MESSAGE_LENGTH - list.length;
   if (ATTRIBUTES + head.length + MAX_PREFIX_BYTES > limit) return undefined;
-  for (let at = 0; at < prefixes.count; ) {
+  for (let at = 0; at < prefixes.count;) {
     buffer.set(head, ATTRIBUTES);
     const { next, end } = fill(prefixes, at, ATTRIBUTES + head.length, limit);
     writeU16(ATTRIBUTES + 2, end - ATTRIBUTES - 4);
@@ -161,7 +161,7 @@ export function encodeAnnouncements(
 
 export function encodeWithdrawals(family: Family, prefixes: Prefixes): Uint8Array[] {
   const messages: Uint8Array[] = [];
-  for (let at = 0; at < prefixes.count; ) {
+  for (let at = 0; at < prefixes.count;) {
     if (family === IPV4) {
       const start = HEADER_LENGTH + 2;
       const { next, end } = fill(prefixes, at, start, MAX_MESSAGE_LENGTH - 2);

@@ -311,7 +311,7 @@ export class EtcdCollection implements Verbs {
   async #lastValid(current: KeyValue): Promise<KubeObject | "lost" | undefined> {
     if (!this.#layout.identityOf(utf8.decode(current.key))) return undefined;
     try {
-      for (let kv = current; kv.version > 1; ) {
+      for (let kv = current; kv.version > 1;) {
         kv = (await this.#context.store.range(kv.key, { revision: kv.modRevision - 1 })).kvs[0]!;
         const object = this.#remember(kv);
         if (object) return object;

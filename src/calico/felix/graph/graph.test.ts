@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseSelector } from "../../../api/rules/calico-selector-text.ts";
 import { FakeNft } from "../../../network/testing.ts";
 import { namespaceLabels, networkPolicy } from "../convert/kubernetes.ts";
@@ -131,7 +131,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   }),
 );
 
-test("any sequence of changes gives the same kernel state as a fresh start", () => {
+test("any sequence of changes gives the same kernel state as a fresh start", async () => {
   const options = { name: "t", podNetworks: ["10.244.0.0/24"] };
   const take = (graph: Graph, s: Step) => {
     if ("policy" in s) graph.setPolicy(s.policy.name, s.gone ? undefined : s.policy);
@@ -142,7 +142,7 @@ test("any sequence of changes gives the same kernel state as a fresh start", () 
         s.local,
       );
   };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.array(step, { maxLength: 4 }), { minLength: 1, maxLength: 12 }),
       (batches) => {

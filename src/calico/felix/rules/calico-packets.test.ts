@@ -1,6 +1,6 @@
 // Compares the nftables rules for Calico's policies with a reference model of their documentation.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { protocols } from "../../../api/rules/calico-values.ts";
 import { isAllowed } from "../graph/verdict.ts";
 import { buildCalico } from "../testing/build-calico.ts";
@@ -70,9 +70,9 @@ const packets: ModelPacket[] = addresses.flatMap((source, i) =>
   }),
 );
 
-test("packets pass exactly where Calico's policies allow it, through tiers, orders, passes and all that rules can name", () => {
+test("packets pass exactly where Calico's policies allow it, through tiers, orders, passes and all that rules can name", async () => {
   let [allowed, refused] = [0, 0];
-  fc.assert(
+  await fc.assert(
     fc.property(policies, (planned) => {
       const world: CalicoWorld = {
         namespaces,

@@ -1,7 +1,7 @@
 // Compares the rules for host endpoints with a reference model, including doNotTrack, preDNAT,
 // applyOnForward and failsafe ports.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { protocols } from "../../../api/rules/calico-values.ts";
 import { failsafePortsFor } from "../settings.ts";
 import { buildCalico } from "../testing/build-calico.ts";
@@ -87,8 +87,8 @@ const packets = others.flatMap((other) =>
   ),
 );
 
-test("an interface lets through exactly what its policies allow at each stage, and failsafe ports", () => {
-  fc.assert(
+test("an interface lets through exactly what its policies allow at each stage, and failsafe ports", async () => {
+  await fc.assert(
     fc.property(policies, fc.boolean(), (planned, open) => {
       const end: ModelEndpoint = {
         labels: { app: "edge" },

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   addressBits,
   type Family,
@@ -25,9 +25,9 @@ const network = (family: Family): fc.Arbitrary<Network> =>
       ),
     );
 
-test("the uncovered networks are reported as networks are added and removed", () => {
+test("the uncovered networks are reported as networks are added and removed", async () => {
   for (const family of ["IPv4", "IPv6"] as const)
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(network(family), fc.boolean(), fc.boolean()), { maxLength: 40 }),
         (steps) => {

@@ -1,6 +1,6 @@
 // Compares the nftables rules with a reference model of the NetworkPolicy specification.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { protocols } from "../../../api/rules/calico-values.ts";
 import { FakeNft } from "../../../network/testing.ts";
@@ -89,8 +89,8 @@ const attempts: ConnectionAttempt[] = [...pods, OUTSIDE].flatMap((from) =>
 );
 const ipOf = (end: ModelPod | string) => (typeof end === "string" ? end : end.ip);
 
-test("packets pass both nodes' rules exactly where the specification allows the connection, and the graph agrees", () => {
-  fc.assert(
+test("packets pass both nodes' rules exactly where the specification allows the connection, and the graph agrees", async () => {
+  await fc.assert(
     fc.property(policies, (wanted) => {
       const world: World = { namespaces, policies: wanted };
       const nodes = ["n1", "n2"].map((node, i) => {

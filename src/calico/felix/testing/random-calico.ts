@@ -1,5 +1,5 @@
 // Generates random Calico policies from a small vocabulary, so that they often match.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Expression, ModelEntity, ModelPolicy, ModelRule } from "./reference-calico.ts";
 
 const maybe = <T>(item: fc.Arbitrary<T>, freq = 2) => fc.option(item, { nil: undefined, freq });

@@ -1,5 +1,5 @@
 // Generates random NetworkPolicies from a small vocabulary, so that they often match.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 

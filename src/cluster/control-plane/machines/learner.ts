@@ -69,7 +69,7 @@ export async function addLearner(
       unresponsive = { id: learner.ID, since: clock.elapsed() };
     return unresponsive !== undefined && clock.elapsed() - unresponsive.since >= ABANDONED_AFTER;
   };
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     signal.throwIfAborted();
     try {
       const members = await api.list();

@@ -99,7 +99,7 @@ export class HandedPorts {
   }
 
   async #send(): Promise<void> {
-    for (let before: string | undefined; ; ) {
+    for (let before: string | undefined; ;) {
       const relay = Array.from(this.#sockets, ([id, { to }]) => ({ id, to }));
       const missing = (await ask<MissingSockets>(this.#peer, { relay })) ?? [];
       const batch = missing.filter((id) => this.#sockets.has(id)).slice(0, MAX_PASSED);

@@ -49,7 +49,7 @@ export async function* loadObjects(
   listed: readonly Change[],
 ): AsyncGenerator<Change> {
   let length = FIRST_WINDOW;
-  for (let start = 0; start < listed.length; ) {
+  for (let start = 0; start < listed.length;) {
     let end = Math.min(start + length, listed.length);
     const { revision } = listed[end - 1]!;
     // A page starts below a revision, so the changes of one transaction stay together.

@@ -37,7 +37,7 @@ async function follow(
       listings[index] = listing;
       changed.resolve();
     });
-  for (let took = 0; ; ) {
+  for (let took = 0; ;) {
     await Promise.race([changed.promise, pause(REFRESH_PERIOD)]);
     // A large cluster that never rests must leave the page time for the user.
     await pause(Math.max(BATCH_DELAY, 3 * took));

@@ -1,17 +1,17 @@
 // Tests the page's text handling, which needs no browser.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { diffLines, hunks } from "../../../platform/diff.ts";
 import { cursorPosition, type OpenApiDocument, type Schema, suggestions } from "./complete.ts";
 import { mergeLines } from "./lines.ts";
 import { threeWayMerge } from "./merge.ts";
 import { formatAge, parseDuration, toneOf } from "./text.ts";
 
-test("a diff reproduces both texts, and is minimal", () => {
+test("a diff reproduces both texts, and is minimal", async () => {
   const text = fc
     .array(fc.constantFrom("a", "b", "c"), { maxLength: 12 })
     .map((lines) => lines.join("\n"));
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (before, after) => {
       const lines = diffLines(before, after);
       const side = (mark: string) =>
@@ -114,7 +114,7 @@ test("completion suggests the fields that are valid at the cursor, however lists
   expect(at("# spec")).toBeUndefined();
 });
 
-test("a three-way merge keeps both changes, and names the fields that both have changed", () => {
+test("a three-way merge keeps both changes, and names the fields that both have changed", async () => {
   const merge = threeWayMerge<unknown>;
   const list = (a: string, b: string) => ({
     l: [
@@ -146,7 +146,7 @@ test("a three-way merge keeps both changes, and names the fields that both have 
     fc.constantFrom("a", "b", "constructor"),
     fc.jsonValue({ maxDepth: 2 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(value, value, (before, after) => {
       for (const [mine, theirs] of [
         [after, before],

@@ -1,6 +1,6 @@
 // Generates valid and corrupted packets, and drives a kernel as the worker does, without system
 // calls.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as L from "../../../../wasm/overlay/layout.ts";
 import type { KernelTwin } from "../kernel-twin.ts";
 
@@ -280,7 +280,7 @@ export function runSendPath(
 ): { sent: SentMessage[]; icmpErrors: Buffer[] } {
   const [sent, icmpErrors]: [SentMessage[], Buffer[]] = [[], []];
   const remaining = [...reads];
-  for (let willReadMore = true; willReadMore || remaining.length > 0; ) {
+  for (let willReadMore = true; willReadMore || remaining.length > 0;) {
     let at = L.FIRST_OUT;
     while (at !== 0 && remaining.length > 0) {
       const { virtio, packet } = remaining.shift()!;

@@ -36,7 +36,7 @@ const MAX_ELEMENTS = 10_000;
 /** Parses consecutive values. Throws if they are truncated or too many. */
 export function parseElements(bytes: Uint8Array): Element[] {
   const found: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const start = at;
     const tag = bytes[at++]!;
     let length = bytes[at++] ?? Number.NaN;

@@ -1,7 +1,7 @@
 // Decoded blocks are cached by their bytes. A cached block is valid only while the dynamic table is
 // unchanged.
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HpackDecoder } from "./decoder.ts";
 import { ENTRY_OVERHEAD, staticTable } from "./static.ts";
 
@@ -97,7 +97,7 @@ test("a block that fails has changed the table too", () => {
   expect(decode(decoder, dynamicIndex(0)).fields).toEqual([":path", "/b"]);
 });
 
-test(`blocks decode the same with and without the cache`, () => {
+test(`blocks decode the same with and without the cache`, async () => {
   const name = fc.constantFrom("grpc-status", "grpc-message", "x-a");
   const value = fc.constantFrom("0", "14", "", long);
   const fresh = fc.record({
@@ -109,7 +109,7 @@ test(`blocks decode the same with and without the cache`, () => {
   });
   // Repeats the bytes of an earlier block, whose indexes may now refer to other entries.
   const again = fc.record({ again: fc.nat(30) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fresh, again), { maxLength: 60, size: "max" }), (steps) => {
       const encoder = new GreedyEncoder();
       const cached = new HpackDecoder(SIZE);

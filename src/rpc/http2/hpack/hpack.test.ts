@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { copyBytes } from "../../../platform/bytes.ts";
 import { rounds } from "../../../testing/seed.ts";
 import { Output } from "../../model/output.ts";
@@ -20,8 +20,8 @@ function encodeBlock(encoder: HpackEncoder, fields: string[]): Uint8Array {
 }
 
 describe("Huffman", () => {
-  test("text round-trips", () => {
-    fc.assert(
+  test("text round-trips", async () => {
+    await fc.assert(
       fc.property(latin1, (text) => {
         const bytes = new Uint8Array(huffman.encodedLength(text));
         expect(huffman.encode(text, bytes, 0)).toBe(bytes.length);
@@ -140,8 +140,8 @@ describe("encoder and decoder", () => {
     tableSize: fc.option(fc.integer({ min: 0, max: 4096 }), { freq: 5 }),
   });
 
-  test("agree over any sequence of blocks and table sizes", () => {
-    fc.assert(
+  test("agree over any sequence of blocks and table sizes", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const encoder = new HpackEncoder();
         const decoder = new HpackDecoder(4096, 1 << 20);
@@ -157,8 +157,8 @@ describe("encoder and decoder", () => {
     );
   });
 
-  test("any bytes are decoded or refused, without another error", () => {
-    fc.assert(
+  test("any bytes are decoded or refused, without another error", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 60 })), (blocks) => {
         const decoder = new HpackDecoder();
         for (const block of blocks) {

@@ -78,7 +78,7 @@ export interface Link {
 }
 
 function* attributesOf(bytes: Buffer): Generator<[type: number, value: Buffer]> {
-  for (let at = 0; at + 4 <= bytes.length; ) {
+  for (let at = 0; at + 4 <= bytes.length;) {
     const length = bytes.readUInt16LE(at);
     if (length < 4) return;
     yield [bytes.readUInt16LE(at + 2) & 0x3fff, bytes.subarray(at + 4, at + length)];

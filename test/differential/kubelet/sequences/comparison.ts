@@ -122,7 +122,7 @@ export class Comparison implements AsyncDisposable {
     const pair: Pair = [ours!, upstream!];
     const random = new Random(seeded(seed + 1));
     const moves: Move[] = [];
-    for (let turnover = 0; ; ) {
+    for (let turnover = 0; ;) {
       const differences = await compare(pair, turnover);
       turnover = pair[0].turnover;
       if (pair[1].isInitializingAgain) return { spec: pair[1].pod.spec, moves, differences: [] };

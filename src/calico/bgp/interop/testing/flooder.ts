@@ -57,7 +57,7 @@ function startHandshake(socket: Socket, from: string, established: () => void): 
     addPath: new Map(),
   };
   const frames = new MessageFramer();
-  socket.on("data", (data) =>
+  socket.on("data", (data: Buffer) =>
     frames.push(data, ({ type }: Message) => {
       if (type === MessageType.open) socket.write(keepalive);
       if (type === MessageType.keepalive) established();

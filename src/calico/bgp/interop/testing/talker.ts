@@ -58,7 +58,7 @@ function runCase(target: string, testCase: Case): Promise<string> {
       else done(error.message);
     });
     socket.on("close", (failed) => failed || done("closed"));
-    socket.on("data", (data) =>
+    socket.on("data", (data: Buffer) =>
       frames.push(data, ({ type, body }: Message) => {
         if (type === MessageType.notification) done(`${body[0]}/${body[1]}`);
         else if (type === MessageType.open && malformedOpen === undefined) send(keepalive);

@@ -11,7 +11,7 @@ interface TcpHandle extends Handle {
   close(): void;
 }
 
-declare module "net" {
+declare module "node:net" {
   /** Returns a bound socket, or a negative errno. */
   function _createServerHandle(
     address: string,
