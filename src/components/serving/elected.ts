@@ -4,13 +4,14 @@ import type { ComponentInfo } from "../../api/features/z-pages.ts";
 import { bool, choice, text } from "../../api/options/option.ts";
 import { type Settings, settingsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { type KubernetesVersion, userAgentOf } from "../../api/version.ts";
+import { type KubernetesVersion, minorOf, userAgentOf } from "../../api/version.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { checkElectionTiming } from "../../client/leaderelection.ts";
 import { ServiceAccountTransports } from "../../client/service-account.ts";
 import { electionOptions } from "../../client/settings.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
 import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import type { clientFlags } from "../model/client-flags.ts";
 import type { ResolvedFlags } from "../model/definition.ts";
@@ -72,6 +73,22 @@ export interface ElectedComponent {
   create(): MetricsProvider;
 }
 
+/** A component that is newer than its API server waits forever for the resources that this lacks. */
+async function warnOfOlderServer(
+  name: string,
+  transport: ApiTransport,
+  version: KubernetesVersion,
+): Promise<void> {
+  // The informers report a server that does not answer.
+  const info = await transport.raw("/version").catch(() => undefined);
+  const { minor, emulationMinor } = (info ?? {}) as { minor?: string; emulationMinor?: string };
+  const served = Number.parseInt(emulationMinor ?? minor ?? "", 10);
+  if (served < minorOf(version))
+    logger(name).warn(
+      `The API server is Kubernetes 1.${served}, and may lack resources of ${version} that ${name} waits for: pass --kubernetes-version 1.${served}`,
+    );
+}
+
 export async function connect(
   name: MetricsProvider["name"],
   { kubeconfig, master }: Settings<typeof clientFlags>,
@@ -88,6 +105,7 @@ export async function connect(
     bigInts: true,
     stripManagedFields: true,
   });
+  void warnOfOlderServer(name, transport, version);
   const accounts = new ServiceAccountTransports(config, transport, version);
   host.resources.defer(() => {
     accounts.close();

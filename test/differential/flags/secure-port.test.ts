@@ -38,6 +38,7 @@ const delegated = ["authentication", "authorization"].map(
 const schedulerOf = (side: Side, port: number): string[] => [
   ...commandOf(side, "kube-scheduler"),
   ...[`--kubeconfig=${api.kubeconfig}`, "--leader-elect=false"],
+  ...(side === "kubun" ? ["--kubernetes-version=1.34"] : []),
   ...["--bind-address=127.0.0.1", `--secure-port=${port}`],
 ];
 
@@ -49,6 +50,13 @@ async function serverCertificate(port: number, servername: string): Promise<stri
   socket.destroy();
   return found;
 }
+
+test("a scheduler that is newer than its API server names the flag that it needs", async () => {
+  await using space = new Workspace();
+  const command = [...schedulerOf("kubun", freePort()), "--kubernetes-version=1.37"];
+  const scheduler = await space.start(command, async () => true);
+  await eventually(() => expect(scheduler.log()).toContain("pass --kubernetes-version 1.34"));
+});
 
 for (const side of sides)
   describe.skipIf(lacks(...needsOf(side, "kube-scheduler")))(side, () => {
