@@ -52,7 +52,7 @@ test("a certificate that is signed after an advance of the clock is valid at onc
     kind: "CertificateSigningRequest",
     metadata: { name: "jane" },
     spec: {
-      request: await certificateRequest("/CN=jane"),
+      request: await certificateRequest("CN=jane"),
       signerName: "kubernetes.io/kube-apiserver-client",
       usages: ["client auth"],
       expirationSeconds: 3600,

@@ -276,7 +276,7 @@ test("as with `up`, a cluster has the root CA, signed certificates, NodeRestrict
     name: "jane",
   };
   const spec = {
-    request: await certificateRequest("/CN=jane"),
+    request: await certificateRequest("CN=jane"),
     signerName: "kubernetes.io/kube-apiserver-client",
     usages: ["client auth"],
   };

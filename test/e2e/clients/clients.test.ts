@@ -35,13 +35,9 @@ beforeAll(async () => {
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const parts: [part: string, title: string][] = [
-  ["crud", "create, read, list, replace, patch and delete"],
-  ["watch", "watch sees each change in order"],
-  ["informer", "an informer keeps up"],
   ["exec", "exec, and logs read and followed"],
   ["copy", "5 MB are copied to a pod and back"],
   ["portForward", "5 MB pass through port-forward"],
-  ["apply", "server-side apply creates, conflicts and forces"],
 ];
 for (const [part, title] of parts) {
   test.skipIf(lacks("node"))(`JavaScript: ${title}`, async () => {

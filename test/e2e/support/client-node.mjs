@@ -84,6 +84,19 @@ const parts = {
     await assert.rejects(core.readNamespacedConfigMap({ namespace, name: "a" }), { code: 404 });
   },
 
+  async pages() {
+    const names = ["a", "b", "c", "d", "e"];
+    for (const name of names) await core.createNamespacedConfigMap({ namespace, body: configMap(name, "1") });
+    const pages = [];
+    let next;
+    do {
+      const page = await core.listNamespacedConfigMap({ namespace, limit: 2, labelSelector: "test=client-node", _continue: next });
+      pages.push(page.items.map((i) => i.metadata.name).join(""));
+      next = page.metadata._continue;
+    } while (next);
+    assert.deepEqual(pages, ["ab", "cd", "e"]);
+  },
+
   async watch() {
     const seen = [];
     const list = await core.listNamespacedConfigMap({ namespace });
@@ -107,8 +120,9 @@ const parts = {
     const informer = k8s.makeInformer(config, `/api/v1/namespaces/${namespace}/configmaps`, () => core.listNamespacedConfigMap({ namespace }));
     informer.on("add", (o) => names.add(o.metadata.name));
     informer.on("delete", (o) => names.delete(o.metadata.name));
+    await core.createNamespacedConfigMap({ namespace, body: configMap("first", "1") });
     await informer.start();
-    await until("the first list", () => names.has("kube-root-ca.crt"));
+    await until("the first list", () => names.has("first"));
     await core.createNamespacedConfigMap({ namespace, body: configMap("i", "1") });
     await until("the new one", () => names.has("i"));
     await core.deleteNamespacedConfigMap({ namespace, name: "i" });
