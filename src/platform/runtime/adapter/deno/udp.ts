@@ -100,6 +100,17 @@ function pendingError(fd: number): Error | undefined {
   return errno[0] ? systemError("recv", errno[0]) : undefined;
 }
 
+const ECONNREFUSED = 111;
+
+/**
+ * Deno drops the errno of a failed receive. On a connected socket, that is an ICMP message by which
+ * the peer or a firewall refuses the datagram.
+ */
+const withCause = (error: NodeJS.ErrnoException): Error =>
+  error.code === "UNKNOWN" && error.syscall === "recvmsg"
+    ? systemError("recv", ECONNREFUSED)
+    : error;
+
 export async function connectUdp(
   { host, port }: HostPort,
   handler: UdpHandler<ConnectedUdpSocket>,
@@ -116,7 +127,7 @@ export async function connectUdp(
   }
   const report = (error?: Error | null): void => void (error && handler.error(error));
   let timer: ReturnType<typeof setTimeout> | undefined;
-  // An ICMP error does not wake Deno's event loop.
+  // An ICMP error does not always wake Deno's event loop.
   const pollForError = (interval: number): void => {
     clearTimeout(timer);
     timer = setTimeout(() => {
@@ -135,7 +146,7 @@ export async function connectUdp(
       close();
     },
   };
-  socket.on("error", report);
+  socket.on("error", (error) => report(withCause(error)));
   socket.on("message", (data, from) => handler.data(connected, data, from.port, from.address));
   return connected;
 }
