@@ -83,7 +83,9 @@ export async function writePostgresRoot(root: string, start: string): Promise<st
   );
   writeFileSync(join(root, "etc/group"), `root:x:0:\npostgres:x:${POSTGRES_USER}:\n`);
   writeFileSync(join(root, "bin/start"), start, { mode: 0o755 });
-  return `FROM scratch\nCOPY . /\nENV PATH=/bin:${home}/bin\nENTRYPOINT ["start"]\n`;
+  // The machine's ld.so.conf may name directories that the loader does not search by itself.
+  const libraryPath = [...new Set(libraries.values().map((path) => dirname(path)))].join(":");
+  return `FROM scratch\nCOPY . /\nENV PATH=/bin:${home}/bin LD_LIBRARY_PATH=${libraryPath}\nENTRYPOINT ["start"]\n`;
 }
 
 /** Builds it into the cluster's runtime. */

@@ -52,6 +52,7 @@ export async function releaseInHistory(commit: string): Promise<Need> {
 interface Manifest {
   version: string;
   dependencies: Record<string, string>;
+  devDependencies: Record<string, string>;
 }
 
 const manifest = (dir: string): Manifest | undefined => {
@@ -65,7 +66,10 @@ const manifest = (dir: string): Manifest | undefined => {
  */
 export async function fetchReleasePackages(commit: string): Promise<string> {
   const released = JSON.parse(await ok(["git", "show", `${commit}:package.json`])) as Manifest;
-  const others = Object.entries(released.dependencies).filter(
+  // Its bunfig.toml loads fast-check before every test.
+  const { "fast-check": fastCheck } = released.devDependencies;
+  const needed = { ...released.dependencies, ...(fastCheck && { "fast-check": fastCheck }) };
+  const others = Object.entries(needed).filter(
     ([name, version]) => manifest(join(root, "node_modules", name))?.version !== version,
   );
   const content = JSON.stringify({ dependencies: Object.fromEntries(others) });
