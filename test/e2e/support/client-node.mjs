@@ -146,6 +146,8 @@ const parts = {
     followed.on("data", (d) => {
       log += d;
     });
+    // The library does not handle the error that its own abort raises on the response.
+    followed.on("pipe", (response) => response.on("error", ({ name }) => assert.equal(name, "AbortError")));
     const stop = await new k8s.Log(config).log(namespace, "p", "c", followed, { follow: true, tailLines: 10 });
     await until("the followed log", () => log === "up\n");
     stop.abort();
