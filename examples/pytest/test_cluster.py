@@ -28,14 +28,12 @@ def namespace(api):
 
 def call(api, method, **request):
     """Calls kubun's clock or fault injection."""
-    return api.call_api(
-        f"/kubun.test.v1.{method}",
-        "POST",
-        header_params={"Content-Type": "application/json"},
-        body=request,
-        response_type="object",
-        _return_http_data_only=True,
+    headers = {"Content-Type": "application/json"}
+    response = api.call_api(
+        *api.param_serialize("POST", f"/kubun.test.v1.{method}", header_params=headers, body=request)
     )
+    response.read()
+    return api.response_deserialize(response, {"200": "object"}).data
 
 
 def eventually(condition, timeout=60):
