@@ -77,6 +77,12 @@ function useTodaysPackage(dir: string): void {
     );
 }
 
+/** That image is made of this machine's files, so it follows the machine and not the release. */
+function useTodaysPostgresImage(dir: string): void {
+  const file = "test/e2e/support/postgres.ts";
+  cpSync(join(tools.root, file), join(dir, file));
+}
+
 /** The version number is the one output that has to differ. */
 function expectTodaysVersion(dir: string): void {
   const { version } = JSON.parse(readFileSync(join(dir, "package.json"), "utf8"));
@@ -100,6 +106,7 @@ export async function checkOutPrograms(commit: string): Promise<Release> {
     chmodSync(release.dir, 0o755);
     useTodaysExecutable(release.dir);
     useTodaysPackage(release.dir);
+    useTodaysPostgresImage(release.dir);
     expectTodaysVersion(release.dir);
     applyUpgradeSteps(release.dir);
     return release;
