@@ -1,8 +1,10 @@
 // The messages between a program and the child process that runs its clusters: one line of JSON
 // each, on the child's standard input and output. Both ends are the same copy of kubun, so there is
 // no version.
+
 import { type Status, StatusError } from "../api/status.ts";
 import type { WatchEvent } from "../client/transport.ts";
+import { digitsOfRawInteger } from "../platform/bigint-json.ts";
 
 /** A call of a Backend method or, with `as`, of a method of that user's transport. */
 export interface Call {
@@ -61,6 +63,9 @@ function encodeBigInts(this: Record<string, unknown>, key: string, value: unknow
   // Read `this[key]`, because `value` has already passed through BigInt.prototype.toJSON if a
   // program defines it.
   if (typeof this[key] === "bigint") return `${MARK}${this[key]}`;
+  // An object that was read from the cluster has a toJSON that makes its BigInts raw JSON.
+  const digits = digitsOfRawInteger(value);
+  if (digits !== undefined && !Number.isSafeInteger(Number(digits))) return MARK + digits;
   return typeof value === "string" && value.startsWith(MARK) ? MARK + value : value;
 }
 

@@ -1,8 +1,16 @@
 // JSON with integers that a double would round.
 
+const json = JSON as JSON & {
+  rawJSON(text: string): unknown;
+  isRawJSON(value: unknown): value is { rawJSON: string };
+};
+
 /** A value that JSON.stringify writes as this integer. */
-export const rawInteger = (integer: bigint): unknown =>
-  (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON(String(integer));
+export const rawInteger = (integer: bigint): unknown => json.rawJSON(String(integer));
+
+/** The digits of a value of {@link rawInteger}. Undefined for any other value. */
+export const digitsOfRawInteger = (value: unknown): string | undefined =>
+  json.isRawJSON(value) && /^-?\d+$/.test(value.rawJSON) ? value.rawJSON : undefined;
 
 /** Reads `this[key]`, because the value has already passed through any `toJSON`. */
 function replaceBigInt(this: Record<string, unknown>, key: string, afterToJson: unknown): unknown {
