@@ -179,6 +179,28 @@ test("gRPC-Web calls and streams work below a path, and need the token", async (
   expect(JSON.stringify(value)).toContain("Namespace");
 });
 
+test.each<[string, AppOptions, Record<string, string>]>([
+  ["no token", { token: false }, {}],
+  ["the token", { token: "secret" }, bearer("secret")],
+  ["a session", { token: false, user: () => ({ name: "ada", groups: ["system:masters"] }) }, {}],
+])("behind a proxy, a page with %s lists Secrets", async (_, options, credentials) => {
+  const listWith = (given: AppOptions, headers: Record<string, string>) =>
+    createClient(
+      Objects,
+      createGrpcWebTransport({
+        baseUrl: "http://localhost",
+        fetch: createApp(cluster, given).request as typeof fetch,
+      }),
+    ).list(
+      { apiVersion: "v1", kind: "Secret" },
+      { headers: { ...headers, "x-forwarded-proto": "https" } },
+    );
+  expect((await listWith(options, credentials)).items).toEqual([]);
+  await expect(listWith({ ...options, user: () => ({ name: "eve" }) }, {})).rejects.toThrow(
+    'User "eve" cannot list',
+  );
+});
+
 test("injected faults apply", async () => {
   await using _ = await cluster.faults.add({ resources: ["configmaps"], type: "error", code: 503 });
   expect(await statusOf(open, CONFIG_MAPS)).toBe(503);

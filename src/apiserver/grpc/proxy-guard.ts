@@ -4,6 +4,7 @@
 import { CALLER_AUTHORIZATION } from "../../client/pod-access.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
+import type { ApiPeer } from "../http/incoming.ts";
 import { decodePath, resourcePath } from "../http/path.ts";
 
 /** What the API server's flags allow with a proxy's credentials. */
@@ -39,7 +40,9 @@ export function guardedFields(
   url: string,
   allowed: ThroughProxy,
 ): readonly string[] {
-  const guard = isProxied(fields) ? guardOf(url) : undefined;
+  // An application that embeds the API server decides itself who the caller is.
+  const isGuarded = isProxied(fields) && !(client as ApiPeer).isInProcess;
+  const guard = isGuarded ? guardOf(url) : undefined;
   if (!guard || allowed[guard]) return fields;
   const authorization = fieldValue(fields, CALLER_AUTHORIZATION);
   // A certificate would take precedence over the token.
