@@ -84,14 +84,14 @@ test.each(["9223372036854775808", "-9223372036854775809", "1e19", "1e999", "1.5"
 );
 
 test("a rounded int64 field is the same integer in JSON, protobuf and CBOR", () => {
-  const object = decodeJson(toleration, { tolerationSeconds: MAX_INT64 }).object;
+  const object = decodeJson(toleration, { tolerationSeconds: MAX_INT64 - 1n }).object;
   const shown = 9223372036854775000n;
   expect(JSON.stringify(object)).toBe(`{"tolerationSeconds":${shown}}`);
   expect(decodeCbor(encodeCbor(object))).toEqual({ tolerationSeconds: shown });
   expect(new Reader(encodeMessage(toleration, object).subarray(-9)).int64()).toBe(shown);
-  // Field 5 with Go's MaxInt64.
-  const sent = decodeMessage(toleration, Buffer.from("28ffffffffffffffff7f", "hex"));
-  const rounded = { field: "tolerationSeconds", value: MAX_INT64 };
+  // Field 5 with that integer.
+  const sent = decodeMessage(toleration, Buffer.from("28feffffffffffffff7f", "hex"));
+  const rounded = { field: "tolerationSeconds", value: MAX_INT64 - 1n };
   expect(decodeJson(toleration, sent)).toMatchObject({ object, rounded });
 });
 

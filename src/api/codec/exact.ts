@@ -1,7 +1,7 @@
 // Go's 64-bit integers in JavaScript's types. In untyped JSON, such as a custom resource, an int64
 // that a double would round is a BigInt. A typed int64 field is always a number. Serialize anything
 // that may hold untyped JSON with `stringifyJson`.
-import { stringifyJson } from "../../platform/bigint-json.ts";
+import { FOREVER, LARGEST_INT64, stringifyJson } from "../../platform/bigint-json.ts";
 import { setKey } from "../equal.ts";
 import { JsonSyntaxError, scanJson } from "./json-syntax.ts";
 
@@ -13,9 +13,11 @@ const MAX_INT64_DOUBLE = 2 ** 63 - 1024;
 
 export const fitsInt64 = (integer: bigint): boolean => BigInt.asIntN(64, integer) === integer;
 
-/** The nearest double in the range of int64. */
+/** The nearest double in the range of int64, or FOREVER for the largest int64. */
 export const roundInt64 = (integer: bigint | number): number =>
-  Math.max(-MAX_INT64_DOUBLE, Math.min(Number(integer), MAX_INT64_DOUBLE));
+  integer === LARGEST_INT64
+    ? FOREVER
+    : Math.max(-MAX_INT64_DOUBLE, Math.min(Number(integer), MAX_INT64_DOUBLE));
 
 /**
  * An integer as untyped JSON holds it. Outside the range of int64, Go also decodes a number as a
@@ -29,7 +31,8 @@ export const untypedInteger = (integer: bigint): bigint | number =>
  * last digits differ from those of the double, so binary formats must write this to agree with
  * JSON.
  */
-export const integerOf = (whole: number): bigint => BigInt(String(whole));
+export const integerOf = (whole: number): bigint =>
+  whole === FOREVER ? LARGEST_INT64 : BigInt(String(whole));
 
 /** The number that every media type writes as this integer, or else the integer itself. */
 export function numberIfExact(integer: bigint): number | bigint {

@@ -1,6 +1,8 @@
 // JSON as Go's encoding/json writes it. Controllers find a template's current revision by comparing
 // these bytes.
 
+import { FOREVER, LARGEST_INT64 } from "../../platform/bigint-json.ts";
+
 const ESCAPES = /[<>&\u2028\u2029]/g;
 const escaped = (c: string) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
@@ -9,6 +11,7 @@ const isIndex = (key: string) => /^(0|[1-9]\d*)$/.test(key);
 
 function serialize(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(serialize).join()}]`;
+  if (value === FOREVER) return String(LARGEST_INT64);
   if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value ?? null);
   const members = Object.entries(value).filter(([, member]) => member !== undefined);

@@ -2,6 +2,7 @@
 // but no times and no base-60 numbers. Import lazily: the parser is large.
 
 import { Document, Scalar, type Tags, visit } from "yaml";
+import { FOREVER, LARGEST_INT64 } from "../../platform/bigint-json.ts";
 import { decodeText } from "../../platform/text.ts";
 import type { Serializer } from "./serializer.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
@@ -175,6 +176,7 @@ export function encodeWithLibrary(value: unknown): string {
   // date.
   visit(document, {
     Scalar: (_, node) => {
+      if (node.value === FOREVER) node.value = LARGEST_INT64;
       if (node.value === "<<" || /^\d{4}-\d\d?-\d\d?($|[Tt ]\d)/.test(String(node.value)))
         node.type = Scalar.QUOTE_DOUBLE;
     },

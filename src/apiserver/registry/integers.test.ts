@@ -80,3 +80,46 @@ test("a grace period that would be rounded is refused", async () => {
   const { code, body } = await s.call("DELETE", `${PATH}/a?gracePeriodSeconds=9007199254740993`);
   expect([code, body.details.causes[0].field]).toEqual([422, "gracePeriodSeconds"]);
 });
+
+const binaryForms: Record<string, string> = {
+  cbor: "1b7fffffffffffffff",
+  protobuf: "ffffffffffffffff7f",
+};
+const LARGEST = 2n ** 63n - 1n;
+
+test.each(Object.keys(writes).filter((name) => name !== "protobuf"))(
+  "a write by %s stores the largest int64, and refuses the integers near it",
+  async (type) => {
+    const name = `largest-${type}`;
+    const write = (revision: bigint) => writes[type]!(name, revision);
+    if (write(0n).method === "PATCH") await s.call("POST", PATH, objectWith(name, 1));
+    for (const near of [LARGEST - 1n, LARGEST - 1807n, LARGEST - 2047n])
+      expect((await send(s, write(near))).code).toBe(422);
+    expect((await send(s, write(LARGEST))).text).toContain(`"revision":${LARGEST}`);
+  },
+);
+
+test.each(["json", "yaml", "cbor", "protobuf"] as const)(
+  "the largest int64 is read exactly as %s, and can be written back",
+  async (format) => {
+    const type = types[format];
+    const path = `${PATH}/read-${format}`;
+    await send(s, writes.json!(`read-${format}`, LARGEST));
+    const response = await fetch(s.server + path, {
+      headers: { accept: type },
+      tls: { ca: s.ca, ...s.admin },
+    });
+    const body = new Uint8Array(await response.arrayBuffer());
+    const digits = binaryForms[format];
+    expect(Buffer.from(body).toString(digits ? "hex" : "utf8")).toContain(
+      digits ?? String(LARGEST),
+    );
+    const written = await send(s, { method: "PUT", path, type, body });
+    expect(written.text).toContain(`"revision":${LARGEST}`);
+  },
+);
+
+test("an integer that an earlier release has rounded to stays as it is", async () => {
+  const { text } = await send(s, writes.json!("rounded", LARGEST - 807n));
+  expect(text).toContain('"revision":9223372036854775000');
+});

@@ -67,7 +67,7 @@ const apiDifferences: readonly Row<Pattern>[] = [
       wording(BUILT_IN, ANY_FIELD, /cannot be stored exactly/, /^/),
     ],
     difference:
-      "An `int64` field of a built-in kind refuses an integer beyond ±2^53 that a double cannot hold. Custom resources and raw JSON are exact.",
+      "An `int64` field of a built-in kind refuses an integer beyond ±2^53 that a double cannot hold, except the largest int64. Custom resources and raw JSON are exact.",
     reason:
       "These fields are durations, IDs and counters, which kubun computes with as JavaScript numbers.",
   },
