@@ -13,6 +13,7 @@ const controlPlane: ControlPlaneConventions = {
   readsManifests: false,
   // P-256 keys are made at once, where they are first read.
   pregenerateKeys: async () => {},
+  etcdTls: async () => ({}),
   migrate: async () => {},
   writeFiles: async () => undefined,
   startControlPlane: async (instance) => (await loadPlane()).controlPlaneFromSpec(instance),

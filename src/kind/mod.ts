@@ -27,7 +27,7 @@ const loadWait = () => import("./control-plane/wait-for-api.ts");
 const loadMigration = () => import("../migrations/kind/10-loopback-metrics.ts");
 
 /** A control plane that takes its settings from files on its node. */
-const staticPods: Omit<ControlPlaneConventions, "clientHost" | "pregenerateKeys"> = {
+const staticPods: Omit<ControlPlaneConventions, "clientHost" | "pregenerateKeys" | "etcdTls"> = {
   // Unlike system:masters, kubeadm's group is subject to RBAC, and no policy exempts it.
   adminSpec: { ...adminSpec, organizations: [ADMINS] },
   readsManifests: true,
@@ -53,6 +53,10 @@ function controlPlaneOf(
     // kind writes its apiServerAddress, so that the pods of another cluster can use the kubeconfig.
     clientHost: boundAddress(spec) || own.clientHost,
     pregenerateKeys: (dir) => Pki.open(dir.file("pki")).pregenerateServiceAccountKeys(algorithm),
+    etcdTls: async () =>
+      spec.kubeadm?.cluster?.etcd
+        ? (await import("./kubeadm/etcd-tls.ts")).etcdTlsOf(spec.kubeadm.cluster)
+        : {},
   };
 }
 

@@ -56,7 +56,12 @@ export interface ReplicaSettings extends FeatureSpec {
   spec: ClusterSpec;
 }
 
-function issueEtcdCertificates(renewal: Renewal, dir: DataDir, ips: readonly string[]): void {
+function issueEtcdCertificates(
+  renewal: Renewal,
+  dir: DataDir,
+  ips: readonly string[],
+  rsa: boolean | undefined,
+): void {
   const etcd = Pki.open(dir.file("pki/etcd"));
   // The client certificate for etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });
@@ -66,6 +71,7 @@ function issueEtcdCertificates(renewal: Renewal, dir: DataDir, ips: readonly str
       commonName: replicaName(i),
       hosts: [ip, "localhost", "127.0.0.1"],
       peer: true,
+      rsa,
     });
 }
 
@@ -136,7 +142,8 @@ export async function startControlPlanes(
       await Promise.all([balancer.group.stop(), group.stop(), unwatch?.()]);
     },
   };
-  issueEtcdCertificates(renewal, dir, replicaIps);
+  const { rsa } = await distribution.controlPlane(dir).etcdTls();
+  issueEtcdCertificates(renewal, dir, replicaIps, rsa);
   try {
     const [credentials] = await Promise.all([
       issueCredentials(options, [...ips, ...replicaIps]),

@@ -85,9 +85,15 @@ async function openMember(
   const isJoining = isScalingUp && plane.index > 0 && !hasWal(dataDir);
   // Members join in order, so a new member's initial cluster ends with itself.
   const hosts = isJoining ? plane.hosts.slice(0, plane.index + 1) : plane.hosts;
+  const { limits } = await (await distributionOf(cluster)).controlPlane(dir).etcdTls();
   const createStore = () =>
     openEtcd({
-      ...memberNetwork({ name, address }, ports, { ...certificate.current, ca: pki.caBundle }),
+      ...memberNetwork(
+        { name, address },
+        ports,
+        { ...certificate.current, ca: pki.caBundle },
+        limits,
+      ),
       dataDir,
       autoMaintenance: true,
       quotaBackendBytes,

@@ -82,6 +82,7 @@ export async function startControlPlane(
     address,
     renewal,
     quotaBackendBytes: storeQuotaBytes(cluster),
+    tls: await distribution.controlPlane(dir).etcdTls(),
   };
   return group.rollBackOnError(async () => {
     const fence = createFence(dir, cluster);

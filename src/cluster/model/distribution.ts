@@ -3,6 +3,7 @@
 //
 // Code calls it from below the files whose types it names, so this file may import only types.
 
+import type { MemberTls } from "../../components/etcd/open.ts";
 import type { ComponentFlags, FlagRules } from "../../components/model/arguments.ts";
 import type { Addon } from "../addons/addon.ts";
 import type {
@@ -53,6 +54,8 @@ export interface ControlPlaneConventions {
   readonly readsManifests: boolean;
   /** Creates missing service account keys, if they are of a type that takes long. */
   pregenerateKeys(dir: DataDir): Promise<void>;
+  /** For the members of an etcd that has peers. */
+  etcdTls(): Promise<MemberTls>;
   /** Runs the migrations that read a node's files, before those are replaced. */
   migrate(context: StartupContext): Promise<void>;
   /**

@@ -10,6 +10,7 @@ import { issueCertificate, type KeyPair } from "../../platform/crypto/certificat
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import { parseFlagValue } from "../model/flag-errors.ts";
 import type { EtcdFlagValues } from "./flags.ts";
+import type { TlsLimits } from "./open.ts";
 import type { ListenUrl } from "./urls.ts";
 
 export interface Tls {
@@ -59,9 +60,9 @@ function readTls(v: EtcdFlagValues, prefix: "" | "peer-"): Tls {
 
 const tlsVersions = { "": undefined, "TLS1.2": 0x0303, "TLS1.3": 0x0304 } as const;
 
-function tlsLimits(
-  v: EtcdFlagValues,
-): Pick<TlsServerOptions, "ciphers" | "minVersion" | "maxVersion"> {
+export function tlsLimits(
+  v: Pick<EtcdFlagValues, "cipher-suites" | "tls-min-version" | "tls-max-version">,
+): TlsLimits {
   const [minVersion, maxVersion] = [
     tlsVersions[v["tls-min-version"]],
     tlsVersions[v["tls-max-version"]],

@@ -116,7 +116,7 @@ test.each([
     "ClusterConfiguration: etcd.external.endpoints: ",
   ],
   [
-    { ClusterConfiguration: { etcd: { local: { extraArgs: { "tls-min-version": "TLS1.3" } } } } },
+    { ClusterConfiguration: { etcd: { local: { extraArgs: { "tls-min-version": "TLS1.1" } } } } },
     "tls-min-version: ",
   ],
   [

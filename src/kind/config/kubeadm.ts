@@ -15,6 +15,7 @@ import { schedulerFlags } from "../../components/scheduler/flags.ts";
 import { isWithin } from "../../platform/is-within.ts";
 import { flagOf } from "../kubeadm/command-line.ts";
 import { ETCD_RESTRICTION } from "../kubeadm/documents.ts";
+import { etcdTlsOf } from "../kubeadm/etcd-tls.ts";
 import { isFileOnlyFlag } from "../kubeadm/file-only-flags.ts";
 import { PKI_DIR } from "../kubeadm/node.ts";
 import { argumentsOf, argumentsOfField, translateArgument } from "./arguments.ts";
@@ -108,6 +109,10 @@ export function clusterRules(
     [/^(apiServer|controllerManager|scheduler)\.extraVolumes$/, inManifests],
     [/^etcd\.local\.(server|peer)CertSANs$/, ({ value }) => strings(value)],
     [/^etcd\.local\.extraArgs\.listen-(client|metrics)-urls$/, inManifests],
+    [
+      /^etcd\.local\.extraArgs\.(cipher-suites|tls-m(in|ax)-version)$/,
+      () => etcdTlsOf(document.value),
+    ],
     [/^clusterName$/, inManifests],
     [/\.extraEnvs$/, ignore(draft, "built-in components do not read their pod's environment")],
     [
@@ -139,7 +144,7 @@ export function clusterRules(
       ignore(draft, "the images of the components are built in"),
     ],
     [ETCD_RESTRICTION, refuse("the built-in etcd would not enforce it")],
-    [/^etcd\.local\./, ignore(draft, "only the ports of the built-in etcd can be changed")],
+    [/^etcd\.local\./, ignore(draft, "only the ports and TLS of the built-in etcd can be changed")],
     [/^etcd\.external\./, refuse("kubun's kind clusters have their own etcd")],
     [/^encryptionAlgorithm$/, checkKeyAlgorithm],
     [/^certificatesDir$/, only(PKI_DIR)],

@@ -23,6 +23,7 @@ import { addHostAliases } from "../../platform/runtime/lookup.ts";
 import { realClock, type Timer } from "../../platform/time/clock.ts";
 import { type DirectoryWatcher, watchDirectory } from "../../platform/watch-directory.ts";
 import { type ContainerRecord, recordsDir } from "../built-in/container.ts";
+import { etcdTlsOf } from "../kubeadm/etcd-tls.ts";
 import {
   builtInComponentOf,
   type ControlPlaneComponent,
@@ -276,7 +277,8 @@ export async function controlPlaneFromManifests(instance: PlaneInstance): Promis
   // A store that is about to get peers leaves its usual ports to the member that it becomes.
   const awaitsPeers = instance.replica === undefined && isLoadBalancer(host.endpoint);
   const servesClients = !instance.etcd?.hasPeers && !awaitsPeers;
-  const etcd = instance.etcd && { store: instance.etcd.store, servesClients };
+  const ofMember = etcdTlsOf(instance.cluster.kubeadm?.cluster);
+  const etcd = instance.etcd && { store: instance.etcd.store, servesClients, ofMember };
   const { group } = options;
   const context = {
     host,

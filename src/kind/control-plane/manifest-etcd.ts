@@ -1,6 +1,8 @@
-// What etcd.yaml configures of the built-in etcd: its ports, and the directory for etcd-data.ts.
+// What etcd.yaml configures of the built-in etcd: its ports, their TLS, and the directory for etcd-data.ts.
+import { isDeepStrictEqual } from "node:util";
 import { withDefaults } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
+import type { MemberTls, TlsLimits } from "../../components/etcd/open.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
@@ -10,6 +12,7 @@ import { storeOptions } from "../../store/member/settings.ts";
 import type { Store } from "../../store/mod.ts";
 import { flagOf } from "../kubeadm/command-line.ts";
 import { ETCD_DATA_DIR, ETCD_RESTRICTION } from "../kubeadm/documents.ts";
+import { takeEtcdTls } from "../kubeadm/etcd-tls.ts";
 import type { ManifestArguments } from "./manifest-arguments.ts";
 
 const log = logger("etcd");
@@ -40,35 +43,45 @@ export function takeDataDir(args: ManifestArguments): string {
   return args.pathOf(path);
 }
 
-function takeTls(args: ManifestArguments): TlsServerOptions | undefined {
+function takeTls(
+  args: ManifestArguments,
+  limits: TlsLimits | undefined,
+): TlsServerOptions | undefined {
   const pair = args.takeKeyPair("cert-file", "key-file");
   const clientCa = args.takeFile("trusted-ca-file");
   args.take("client-cert-auth");
   // As in etcd, a trusted CA alone makes client certificates required.
-  return pair && { ...pair, ...(clientCa && { clientCa, requireClientCert: true }) };
+  return pair && { ...pair, ...limits, ...(clientCa && { clientCa, requireClientCert: true }) };
 }
 
 export interface EtcdPortsOptions {
   store: Store;
   /** False for a member of a larger cluster, which has opened its client port itself. */
   servesClients: boolean;
+  /** What such a member enforces. */
+  ofMember: MemberTls;
 }
 
 /** Adds the listeners to the group. */
 export async function serveEtcdPorts(
   args: ManifestArguments,
-  { store, servesClients }: EtcdPortsOptions,
+  { store, servesClients, ofMember }: EtcdPortsOptions,
   group: ComponentGroup,
 ): Promise<Component> {
   takeDataDir(args);
-  const tls = takeTls(args);
+  const { limits } = takeEtcdTls(args);
+  if (!servesClients && !isDeepStrictEqual(limits, ofMember.limits))
+    throw new UsageError(
+      "with several control planes, only kubeadm's configuration sets --cipher-suites and the TLS versions",
+    );
+  const tls = takeTls(args, limits);
   const clientUrls = takeUrls(args, "listen-client-urls");
   const metricsUrls = takeUrls(args, "listen-metrics-urls");
   const advertiseClientUrls = args.take("advertise-client-urls")?.split(",") ?? [];
   const name = args.take("name") ?? "default";
   if (!tls && clientUrls.some(({ isSecure }) => isSecure))
     throw new UsageError("an https URL in --listen-client-urls needs --cert-file and --key-file");
-  const reason = "only the directory and the ports of the built-in etcd can be changed";
+  const reason = "only the directory, the ports and TLS of the built-in etcd can be changed";
   for (const flag of args.rest.filter((each) => !args.isUsual(each)).map(flagOf)) {
     if (ETCD_RESTRICTION.test(flag)) throw new UsageError(`--${flag} is not supported: ${reason}`);
     log.warn(`--${flag} is ignored: ${reason}`);

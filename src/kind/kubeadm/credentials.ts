@@ -8,6 +8,7 @@ import type { Certificate, Renewal } from "../../cluster/credentials/renewal.ts"
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { readText } from "../../platform/files.ts";
 import { clusterConfiguration } from "./documents.ts";
+import { etcdTlsOf } from "./etcd-tls.ts";
 import { kubeconfigOf } from "./flags.ts";
 import type { NodeFile } from "./generated-files.ts";
 import { kubeconfigText } from "./kubeconfig.ts";
@@ -32,7 +33,8 @@ export function issueKubeadmCertificates(
   host: ControlPlaneHost,
 ): Certificate {
   const etcd = Pki.open(dir.file("pki/etcd"), "etcd-ca");
-  const { serverCertSANs = [], peerCertSANs = [] } = clusterConfiguration(host).etcd.local;
+  const document = clusterConfiguration(host);
+  const { serverCertSANs = [], peerCertSANs = [] } = document.etcd.local;
   const member = (name: string, extraHosts: readonly string[]): LeafSpec => ({
     name,
     commonName: host.name,
@@ -40,7 +42,7 @@ export function issueKubeadmCertificates(
     peer: true,
   });
   const etcdSpecs = [
-    member("server", serverCertSANs),
+    { ...member("server", serverCertSANs), rsa: etcdTlsOf(document).rsa },
     member("peer", peerCertSANs),
     { name: "healthcheck-client", commonName: "kube-etcd-healthcheck-client" },
     { name: "apiserver-client", commonName: "kube-apiserver-etcd-client" },

@@ -22,9 +22,9 @@ type Settings = Pick<
 
 export const ETCD_DATA_DIR = "/var/lib/etcd";
 
-/** Matches etcd's flags that limit who may connect and how, also at the end of a field's path. */
+/** Matches etcd's flags that limit who may connect, also at the end of a field's path. */
 export const ETCD_RESTRICTION =
-  /(^|\.)(cipher-suites|tls-m(in|ax)-version|host-whitelist|(client|peer)-(crl-file|cert-allowed-(cn|hostname)))$/;
+  /(^|\.)(host-whitelist|(client|peer)-(crl-file|cert-allowed-(cn|hostname)))$/;
 
 /** What kind sets before the user's patches. */
 export const kindFields = {

@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { pingStore } from "../../../client/etcd/ping.ts";
 import type { StoreClient } from "../../../client/etcd/store-client.ts";
-import { memberNetwork, openEtcd } from "../../../components/etcd/open.ts";
+import { type MemberTls, memberNetwork, openEtcd } from "../../../components/etcd/open.ts";
 import type { Component } from "../../../platform/component.ts";
 import { logger } from "../../../platform/log.ts";
 import { urlPort } from "../../../platform/url-port.ts";
@@ -46,6 +46,7 @@ export interface StoreMemberOptions {
   address: string;
   renewal: Renewal;
   quotaBackendBytes?: number;
+  tls?: MemberTls;
   progress?: Progress;
   /** Overrides etcd's default timing. */
   timing?: Pick<StoreOptions, "heartbeatInterval" | "electionTimeout">;
@@ -152,7 +153,7 @@ export class StoreMember implements Component {
   }
 
   async #describeNetwork(): Promise<StoreNetwork> {
-    const { dir, name, address, renewal } = this.#options;
+    const { dir, name, address, renewal, tls } = this.#options;
     const ports = await portsOf(this.#options);
     const pki = Pki.open(dir.file("pki/etcd"));
     if (!this.#certificate) {
@@ -162,10 +163,11 @@ export class StoreMember implements Component {
         commonName: name,
         hosts: [address, "localhost", "127.0.0.1"],
         peer: true,
+        rsa: tls?.rsa,
       });
     }
     const certificate = { ...this.#certificate.current, ca: pki.caBundle };
-    const network = memberNetwork({ name, address }, ports, certificate);
+    const network = memberNetwork({ name, address }, ports, certificate, tls?.limits);
     return { ...network, peer: { ...network.peer, currentUrls: network.peerUrls } };
   }
 
