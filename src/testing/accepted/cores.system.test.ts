@@ -1,0 +1,79 @@
+// No object that the API accepts makes a core fail, or gives rules that nft refuses.
+// test/e2e/health/accepted-objects.test.ts gives the same objects to a cluster.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import type { KubeObject } from "../../api/object.ts";
+import { loopbackUser } from "../../apiserver/model/request.ts";
+import { install } from "../../calico/install.ts";
+import { calicoCrds } from "../../calico/resources/all.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { gatewayApiCrds, installCrds } from "../../gateway/crds/mod.ts";
+import { run } from "../../platform/process.ts";
+import { startApiServer, type TestApiServer } from "../api-server.ts";
+import { lacks } from "../needs.ts";
+import { seed } from "../seed.ts";
+import { until } from "../until.ts";
+import {
+  answerDns,
+  felixRules,
+  NODE,
+  NODE_IP,
+  planGateway,
+  planRelay,
+  planRoutes,
+  proxyRules,
+} from "./consumers.ts";
+import { Batch, batchSeeds, servedKinds } from "./generator.ts";
+import { kindSamples } from "./samples.ts";
+
+const BATCH_SIZE = 1000;
+const target = { nodes: [NODE], addresses: [NODE_IP, "10.96.0.1"], isLive: false };
+
+let server: TestApiServer;
+let api: ApiTransport;
+let kinds: Awaited<ReturnType<typeof servedKinds>>;
+
+beforeAll(async () => {
+  server = await startApiServer({ serviceCidr: "10.96.0.0/16,fd00:10:96::/112" });
+  api = server.api.transport(loopbackUser);
+  await Promise.all([install(api, { podNetworks: [], reserved: [] }), installCrds(api)]);
+  kinds = await until("the CRDs are served", async () => {
+    const served = await servedKinds(api);
+    return served.length === kindSamples.length && served;
+  });
+});
+afterAll(() => server[Symbol.asyncDispose]());
+
+async function expectAccepted(scripts: readonly string[]): Promise<void> {
+  const input = scripts.join("");
+  const { stderr } = await run(["unshare", "--net", "nft", "--check", "-f", "-"], { input });
+  expect(stderr.slice(0, 2000)).toBe("");
+}
+
+test("every kind of Calico and of the Gateway API has a sample", () => {
+  const sampled = new Set(kindSamples.map(({ kind }) => kind));
+  const definitions = [...calicoCrds, ...gatewayApiCrds()] as { spec: { names: KubeObject } }[];
+  expect(definitions.map(({ spec }) => spec.names.kind!).filter((k) => !sampled.has(k))).toEqual(
+    [],
+  );
+});
+
+describe.each(batchSeeds(seed, BATCH_SIZE, 2000))("the objects of seed %d", (batchSeed) => {
+  let objects: KubeObject[];
+
+  beforeAll(async () => {
+    await using batch = new Batch(api, target, batchSeed);
+    await batch.fill(kinds, BATCH_SIZE);
+    objects = batch.objects;
+  });
+
+  test.skipIf(lacks("root", "nft"))("give kube-proxy rules that nft accepts", () =>
+    expectAccepted(proxyRules(objects)),
+  );
+  test.skipIf(lacks("root", "nft"))("give Felix rules that nft accepts", () =>
+    expectAccepted(felixRules(objects)),
+  );
+  test("give the userspace mode valid sockets", () => planRelay(objects));
+  test("give DNS answers that can be encoded", () => answerDns(objects));
+  test("give the gateway a routing table", () => planGateway(objects));
+  test("give BGP and the overlay a configuration", () => planRoutes(objects));
+});
