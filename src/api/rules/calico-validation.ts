@@ -1,4 +1,4 @@
-// Finds the values in Calico's policy resources that Felix cannot use. A CRD's schema cannot, and
+// Finds the values in Calico's resources that its components cannot use. A CRD's schema cannot, and
 // upstream leaves this to its own API server and client (libcalico-go's validator).
 import type { KubeObject } from "../object.ts";
 import type { FieldError } from "../status.ts";
@@ -35,6 +35,15 @@ const parsers: ReadonlyMap<string, Parser> = new Map(
 
 const CHECKED_KINDS =
   /^((Staged)?(Global)?Network(Policy|Set)|Profile|HostEndpoint|FelixConfiguration)$/;
+
+/** A CRD's format `cidr` allows leading zeros, and one such object would stop BGP and IPAM. */
+const cidrParsers: ReadonlyMap<string, Parser> = new Map([
+  ["cidr", network],
+  ["reservedCIDRs", network],
+]);
+const KINDS_WITH_CIDRS =
+  /^(IPPool|IPReservation|IPAMBlock|BlockAffinity|BGP(Configuration|Filter))$/;
+
 /** Maps whose keys the user chooses. */
 const freeFormFields = ["metadata", "labelsToApply"];
 
@@ -143,17 +152,22 @@ function* cidrErrors(rule: Rule, path: string): Iterable<FieldError> {
     }
 }
 
-function* errorsIn(value: unknown, path: string, parse?: Parser): Iterable<FieldError> {
+function* errorsIn(
+  value: unknown,
+  path: string,
+  byField: typeof parsers,
+  parse?: Parser,
+): Iterable<FieldError> {
   if (value === undefined || value === null || value === "") return;
   if (Array.isArray(value)) {
-    for (const [i, item] of value.entries()) yield* errorsIn(item, `${path}[${i}]`, parse);
+    for (const [i, item] of value.entries()) yield* errorsIn(item, `${path}[${i}]`, byField, parse);
     return;
   }
   if (typeof value === "object") {
     yield* cidrErrors(value, path);
     for (const [name, inner] of Object.entries(value))
       if (!freeFormFields.includes(name))
-        yield* errorsIn(inner, `${path}.${name}`, parsers.get(name));
+        yield* errorsIn(inner, `${path}.${name}`, byField, byField.get(name));
     return;
   }
   try {
@@ -173,9 +187,10 @@ export function calicoValueErrors(
   object: KubeObject,
   old?: KubeObject,
 ): FieldError[] {
-  if (!CHECKED_KINDS.test(kind)) return [];
+  const hasCidrs = KINDS_WITH_CIDRS.test(kind);
+  if (!hasCidrs && !CHECKED_KINDS.test(kind)) return [];
   const errors = [
-    ...errorsIn((object as { spec?: unknown }).spec, "spec"),
+    ...errorsIn((object as { spec?: unknown }).spec, "spec", hasCidrs ? cidrParsers : parsers),
     ...missingProtocolErrors(object),
     ...[...rulesOf(object)].flatMap(([rule, path]) => [...ineffectiveRuleErrors(kind, rule, path)]),
   ];

@@ -228,7 +228,7 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
     name: calicoPolicyName(policy),
     sortKey: `${metadata.name}/${namespace ?? ""}/${namespace ? "NetworkPolicy" : "GlobalNetworkPolicy"}`,
     tier: spec.tier || DEFAULT_TIER,
-    ...(spec.order === undefined ? {} : { order: spec.order }),
+    ...(spec.order === undefined ? {} : { order: Number(spec.order) }),
     ...(spec.doNotTrack ? { stage: "untracked" } : spec.preDNAT ? { stage: "preDnat" } : {}),
     ...(spec.applyOnForward ? { applyOnForward: true } : {}),
     selector: subjectOf(policy),
@@ -310,6 +310,6 @@ export const networkSetMember = (
 
 export const tierOf = ({ metadata, spec }: CalicoTier): Tier => ({
   name: metadata.name!,
-  ...(spec?.order === undefined ? {} : { order: spec.order }),
+  ...(spec?.order === undefined ? {} : { order: Number(spec.order) }),
   defaultAction: spec?.defaultAction === "Pass" ? "pass" : "deny",
 });

@@ -131,19 +131,21 @@ function protocolMatches(rule: Rule, family: Family): Alternatives {
   const { icmp, other } = keywords[family];
   // ICMP never matches IPv6 packets, and ICMPv6 never matches IPv4.
   if (rule.protocol === protocols[other]) return matchesNothing;
+  const needsPorts = hasPorts(rule.source) || hasPorts(rule.destination);
   const matches: string[] = [];
   if (rule.protocol !== undefined) matches.push(`meta l4proto ${rule.protocol}`);
-  else if (hasPorts(rule.source) || hasPorts(rule.destination))
-    matches.push(`meta l4proto ${oneOf(protocolsWithPorts.map(String))}`);
+  else if (needsPorts) matches.push(`meta l4proto ${oneOf(protocolsWithPorts.map(String))}`);
   if (rule.notProtocol !== undefined) matches.push(`meta l4proto != ${rule.notProtocol}`);
   const icmpMatches = ({ type, code }: IcmpMatch) => [
     ...(type === undefined ? [] : [`${icmp} type ${type}`]),
     ...(code === undefined ? [] : [`${icmp} code ${code}`]),
   ];
   if (rule.icmp) matches.push(...icmpMatches(rule.icmp));
-  if (!rule.notIcmp || rule.notIcmp.type === undefined) return [matches];
-  const { type, code } = rule.notIcmp;
   const number = protocols[icmp]!;
+  const canBeIcmp = rule.protocol === undefined ? !needsPorts : rule.protocol === number;
+  // nft refuses a match of ICMP's fields beside another protocol.
+  if (rule.notIcmp?.type === undefined || !canBeIcmp) return [matches];
+  const { type, code } = rule.notIcmp;
   return crossProduct(
     [matches],
     [

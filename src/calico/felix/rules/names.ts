@@ -12,8 +12,12 @@ export const hashOf = (text: string): string =>
  */
 export const addressSet = (selector: Selector): string => `s-${hashOf(format(selector))}`;
 export const networkSet = (selector: Selector): string => `n-${hashOf(format(selector))}`;
-/** The set of (address, protocol, port) tuples for a named port. */
-export const portSet = (name: string): string => `p-${name}`;
+/**
+ * The set of (address, protocol, port) tuples for a named port. The name of a Service's port holds
+ * whatever text a policy gave for the Service.
+ */
+export const portSet = (name: string): string =>
+  /^[\w./-]{1,200}$/.test(name) ? `p-${name}` : `h-${hashOf(name)}`;
 
 /** The hash makes the name unique, and the suffix makes it readable. */
 export const policyChain = (direction: Direction, policy: string): string =>
