@@ -3,6 +3,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
+import { usablePorts } from "../api/rules/endpoint-slices.ts";
 import { localhostService } from "../api/rules/localhost-service.ts";
 import { clusterIPsOf } from "../api/rules/services.ts";
 import { addressBytes, reverseKey, reverseKeyFromName } from "./addresses.ts";
@@ -400,10 +401,7 @@ export class Zone {
     const count = found.reduce((sum, { addresses }) => sum + addresses.length, 0);
     const weight = Math.max(1, Math.floor(MAX_SRV_WEIGHT / Math.max(1, count)));
     // A dual-stack pod is in two slices, and a port may be served over both TCP and UDP.
-    const duplicates = Map.groupBy(
-      found.filter(({ port }) => port > 0),
-      ({ target, port }) => `${target}:${port}`,
-    );
+    const duplicates = Map.groupBy(found, ({ target, port }) => `${target}:${port}`);
     return Array.from(duplicates.values(), (same): RecordSet => {
       const { target, port } = same[0]!;
       return {
@@ -438,11 +436,7 @@ const fqdnOf = (slices: readonly discoveryV1.EndpointSlice[]): string | undefine
 
 /** Returns the ready endpoints. An endpoint without a hostname is named after its address. */
 function endpointRecords(slice: discoveryV1.EndpointSlice): EndpointRecord[] {
-  const ports = (slice.ports ?? []).map((p) => ({
-    name: p.name ?? "",
-    protocol: (p.protocol ?? "TCP").toLowerCase(),
-    port: p.port ?? 0,
-  }));
+  const ports = usablePorts(slice).map((p) => ({ ...p, protocol: p.protocol.toLowerCase() }));
   return (slice.endpoints ?? [])
     .filter((e) => e.conditions?.ready ?? true)
     .flatMap((e) =>

@@ -3,6 +3,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
+import { usablePorts } from "../api/rules/endpoint-slices.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import { selectedAddresses } from "./node-port-addresses.ts";
 import { ownAddresses } from "./own-addresses.ts";
@@ -32,7 +33,7 @@ export function healthCheckOf(
   // A dual-stack Service lists each pod once per family.
   const counts = ["IPv4", "IPv6"].map((family) => {
     const local = slices
-      .filter((s) => s.addressType === family && !isSkipped(s) && s.ports?.some(({ port }) => port))
+      .filter((s) => s.addressType === family && !isSkipped(s) && usablePorts(s).length > 0)
       .flatMap((s) => s.endpoints ?? [])
       .filter((e) => e.nodeName === node && (e.conditions?.ready ?? true));
     return new Set(local.map((e) => e.addresses[0])).size;

@@ -326,3 +326,28 @@ test("a Node's ExternalIP stands in for a missing InternalIP of its family", () 
     "192.0.2.1",
   ]);
 });
+
+test("a slice's port that is out of range gets one Event on its Service", async () => {
+  const { synced } = await start();
+  const ports = [{ port: 80_800 }];
+  await resource(api, endpointSlices, "default").create(slice("web", [], ports));
+  await synced();
+  await annotate({ changed: "yes" });
+  await synced();
+  await synced();
+  expect(events()).toEqual(["InvalidEndpointPort 1"]);
+});
+
+test("an external IP is ignored for as long as it is another Service's cluster IP", async () => {
+  const { synced } = await start();
+  const externalIPs = ["10.96.0.1", "10.96.0.2", "192.0.2.1"];
+  const other = service("other", { clusterIP: "10.96.0.2", externalIPs, ports: [{ port: 80 }] });
+  const usedIPs = async () =>
+    ((await synced()).find(([key]) => key === "default/other")![1] as core.Service).spec
+      .externalIPs;
+  await resource(api, services, "default").create(other);
+  expect(await usedIPs()).toEqual(["10.96.0.2", "192.0.2.1"]);
+  await resource(api, services, "default").delete("web");
+  expect(await usedIPs()).toEqual(externalIPs);
+  expect(events()).toEqual(["AddressInUse 1"]);
+});

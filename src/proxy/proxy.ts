@@ -5,8 +5,13 @@ import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type FlagValues, type Settings, withDefaults } from "../api/options/settings.ts";
-import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
+import { explainUnusablePorts, serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import type { ProxyMode } from "../api/rules/proxy-mode.ts";
+import {
+  clusterIPsOf,
+  externalAddressesOf,
+  withoutExternalAddresses,
+} from "../api/rules/services.ts";
 import { ZONE_LABEL } from "../api/rules/well-known.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
@@ -116,6 +121,8 @@ export class KubeProxy implements Component, ProxyStatus {
   #isNodeTerminating = false;
   #status: readonly StatusServer[] = [];
   readonly #dirty = new Set<string>();
+  /** The messages of `#reportIgnored` that still hold, by Service key. */
+  readonly #ignored = new Map<string, Set<string>>();
   readonly #removeHandlers: (() => void)[] = [];
   #triggerTimes: number[] = [];
   readonly #syncLimit: TokenBucket;
@@ -200,7 +207,10 @@ export class KubeProxy implements Component, ProxyStatus {
   }
 
   async start(): Promise<void> {
-    const serviceInformer = this.#informers.for(services);
+    const serviceInformer = this.#informers
+      .for(services)
+      .addIndex("clusterIP", ({ spec }) => clusterIPsOf(spec))
+      .addIndex("externalIP", externalAddressesOf);
     const sliceInformer = this.#informers.for(endpointSlices).addIndex("service", (s) => {
       const key = serviceKeyOf(s);
       return key ? [key] : [];
@@ -345,6 +355,8 @@ export class KubeProxy implements Component, ProxyStatus {
   }
 
   #serviceWritten(service: coreV1.Service, before?: coreV1.Service): void {
+    // A change of its type can release a Service's cluster IP.
+    if (before) this.#markUsersOfClusterIPs(before);
     this.#serviceChanged(service);
     const problemOf = (s: coreV1.Service) => annotationError(s, this.#options.serviceLoadBalancing);
     const problem = problemOf(service);
@@ -360,6 +372,13 @@ export class KubeProxy implements Component, ProxyStatus {
   #serviceChanged(service: coreV1.Service): void {
     this.metrics.serviceChanged();
     this.#markDirty(keyOf(service));
+    this.#markUsersOfClusterIPs(service);
+  }
+
+  #markUsersOfClusterIPs(service: coreV1.Service): void {
+    const { lister } = this.#informers.for(services);
+    for (const ip of clusterIPsOf(service.spec))
+      for (const other of lister.byIndex("externalIP", ip)) this.#markDirty(keyOf(other));
   }
 
   #sliceWritten(slice: discoveryV1.EndpointSlice, before?: discoveryV1.EndpointSlice): void {
@@ -443,6 +462,7 @@ export class KubeProxy implements Component, ProxyStatus {
     for (const key of this.#dirty) {
       const service = this.#service(key);
       const slices = sliceLister.byIndex("service", key);
+      this.#reportIgnored(key, slices);
       try {
         this.#proxier.set(key, service, slices, this.#localNode);
         this.#healthChecks.set(key, service, healthCheckOf(service, slices, this.#localNode.node));
@@ -458,9 +478,33 @@ export class KubeProxy implements Component, ProxyStatus {
     this.#dirty.clear();
   }
 
-  /** Returns the Service, without its externalIPs if those are disabled. */
-  #service(key: string): coreV1.Service | undefined {
+  /** Records an Event, once, for each value of a Service or its slices that has no effect. */
+  #reportIgnored(key: string, slices: readonly discoveryV1.EndpointSlice[]): void {
     const service = this.#informers.for(services).lister.get(key);
+    const before = this.#ignored.get(key);
+    this.#ignored.delete(key);
+    if (!service) return;
+    const report = (reason: string, message: string | undefined): void => {
+      if (!message) return;
+      if (!before?.has(message)) this.#warn(key, reason, message);
+      this.#ignored.getOrInsertComputed(key, () => new Set()).add(message);
+    };
+    for (const slice of slices) report("InvalidEndpointPort", explainUnusablePorts(slice));
+    for (const ip of this.#takenAddresses(service))
+      report("AddressInUse", `Ignoring the address ${ip}: it is another Service's cluster IP`);
+  }
+
+  #takenAddresses(service: coreV1.Service): string[] {
+    const { lister } = this.#informers.for(services);
+    return externalAddressesOf(service).filter((ip) =>
+      lister.byIndex("clusterIP", ip).some((owner) => owner !== service),
+    );
+  }
+
+  /** Returns the Service, without the external addresses that it may not have. */
+  #service(key: string): coreV1.Service | undefined {
+    const stored = this.#informers.for(services).lister.get(key);
+    const service = stored && withoutExternalAddresses(stored, this.#takenAddresses(stored));
     const { gates } = this.componentInfo;
     const allowsExternalIPs =
       !gates.has("ExternalIPsDeprecated") || gates.enabled("AllowServiceExternalIPs");

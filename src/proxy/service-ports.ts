@@ -1,7 +1,9 @@
 // Converts a Service and its EndpointSlices to one entry per port, with the endpoints that may
 // serve it.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
+import { usablePorts } from "../api/rules/endpoint-slices.ts";
 import {
   contains,
   type Family,
@@ -97,20 +99,27 @@ const rankOf = ({ ready, servingTerminating, local }: Candidate): number =>
 
 const endpointOf = ({ ip, port, local }: Candidate): Endpoint => ({ ip, port, local });
 
-function candidates(
+/** A slice that serves a port of its Service, and the number of that port on its endpoints. */
+interface Target {
+  slice: discoveryV1.EndpointSlice;
+  port: number;
+}
+
+/** By the port's protocol and name. */
+const targetsByPort = (
   slices: readonly discoveryV1.EndpointSlice[],
-  portName: string,
-  protocol: string,
-  node: string,
   family: Family,
-): Candidate[] {
+): Map<string, Target[]> =>
+  Map.groupBy(
+    slices
+      .filter((slice) => slice.addressType === family && !isSkipped(slice))
+      .flatMap((slice) => usablePorts(slice).map((port) => ({ slice, ...port }))),
+    ({ protocol, name }) => `${protocol} ${name}`,
+  );
+
+function candidates(targets: readonly Target[], node: string, family: Family): Candidate[] {
   const found = new Map<string, Candidate>();
-  for (const slice of slices) {
-    if (slice.addressType !== family || isSkipped(slice)) continue;
-    const port = (slice.ports ?? []).find(
-      (p) => (p.name ?? "") === portName && (p.protocol ?? "TCP") === protocol,
-    )?.port;
-    if (!port) continue;
+  for (const { slice, port } of targets) {
     for (const { addresses, conditions, nodeName, hints } of slice.endpoints ?? []) {
       const [ip] = addressesOf(family, addresses.slice(0, 1));
       if (!ip) continue;
@@ -182,10 +191,15 @@ export function servicePorts(
   const externalIPs = [...new Set(addressesOf(family, spec.externalIPs ?? []))].filter(
     (ip) => !loadBalancerVIPs.includes(ip),
   );
+  const targets = targetsByPort(slices, family);
   const sticky = spec.sessionAffinity === "ClientIP";
   return (spec.ports ?? []).map((p) => {
     const protocol = p.protocol ?? "TCP";
-    const all = candidates(slices, p.name ?? "", protocol, localNode.node, family);
+    const all = candidates(
+      targets.get(`${protocol} ${p.name ?? ""}`) ?? [],
+      localNode.node,
+      family,
+    );
     return {
       namespace: metadata.namespace!,
       service: metadata.name!,

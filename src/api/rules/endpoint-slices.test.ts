@@ -1,15 +1,29 @@
 import { expect, test } from "bun:test";
-import { serviceKeyOf } from "./endpoint-slices.ts";
+import type * as discovery from "../gen/discovery/v1.ts";
+import { explainUnusablePorts, usablePort, usablePorts } from "./endpoint-slices.ts";
 
-test("a slice belongs to the Service that its label names, in its namespace", () => {
-  const slice = (labels?: Record<string, string>) => ({
-    metadata: { name: "web-x2b4c", namespace: "shop", labels },
-    addressType: "IPv4" as const,
-    endpoints: [],
-  });
-  expect(serviceKeyOf(slice({ "kubernetes.io/service-name": "web" }))).toBe("shop/web");
-  expect([slice(), slice({ "kubernetes.io/service-name": "" })].map(serviceKeyOf)).toEqual([
-    undefined,
-    undefined,
+const sliceOf = (...ports: discovery.EndpointPort[]): discovery.EndpointSlice => ({
+  metadata: { name: "web-1" },
+  addressType: "IPv4",
+  endpoints: [],
+  ports,
+});
+
+test("only the ports 1 to 65535 of an EndpointSlice are usable", () => {
+  const slice = sliceOf(...[-1, 0, 1, 65_535, 65_536].map((port) => ({ name: `p${port}`, port })));
+  expect(usablePorts(slice)).toEqual([
+    { name: "p1", protocol: "TCP", port: 1 },
+    { name: "p65535", protocol: "TCP", port: 65_535 },
   ]);
+  expect(usablePort(slice, "p65535")).toBe(65_535);
+  expect(usablePort(slice, "p65536")).toBeUndefined();
+  expect(usablePort(sliceOf({ port: 80 }))).toBe(80);
+});
+
+test("a number out of range is explained, and a port without a number is no mistake", () => {
+  expect(explainUnusablePorts(sliceOf({ port: 80 }, { port: 80_800 }))).toBe(
+    "Ignoring port 80800 of the EndpointSlice web-1: a port must be between 1 and 65535",
+  );
+  expect(explainUnusablePorts(sliceOf({ name: "all" }))).toBeUndefined();
+  expect(usablePorts(sliceOf({ name: "all" }))).toEqual([]);
 });

@@ -6,3 +6,35 @@ export function serviceKeyOf({ metadata }: discoveryV1.EndpointSlice): string | 
   const name = metadata.labels?.[SERVICE_NAME_LABEL];
   return name ? `${metadata.namespace}/${name}` : undefined;
 }
+
+/** A port of a slice to which a client can connect. */
+export interface UsablePort {
+  /** Empty for the only port of a Service. */
+  name: string;
+  /** "TCP", "UDP" or "SCTP". */
+  protocol: string;
+  port: number;
+}
+
+const isPortNumber = (port: number): boolean => port >= 1 && port <= 65_535;
+
+/**
+ * The ports that have a valid number. As upstream, the API accepts any 32-bit integer, which nft and
+ * sockets refuse, so no consumer reads `ports` itself.
+ */
+export const usablePorts = ({ ports }: discoveryV1.EndpointSlice): UsablePort[] =>
+  (ports ?? []).flatMap(({ name = "", protocol = "TCP", port = 0 }) =>
+    isPortNumber(port) ? [{ name, protocol, port }] : [],
+  );
+
+/** The number of the usable port with this name. */
+export const usablePort = (slice: discoveryV1.EndpointSlice, name = ""): number | undefined =>
+  usablePorts(slice).find((each) => each.name === name)?.port;
+
+/** Says which number `usablePorts` leaves out, if it leaves out any. */
+export function explainUnusablePorts(slice: discoveryV1.EndpointSlice): string | undefined {
+  const port = slice.ports?.find(({ port }) => port !== undefined && !isPortNumber(port))?.port;
+  return port === undefined
+    ? undefined
+    : `Ignoring port ${port} of the EndpointSlice ${slice.metadata.name}: a port must be between 1 and 65535`;
+}

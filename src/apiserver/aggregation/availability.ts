@@ -2,7 +2,7 @@
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf, usablePort } from "../../api/rules/endpoint-slices.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { ServiceResolverSource } from "../webhooks/client.ts";
 import { type RemoteService, SIMULATED_REASON } from "./service-resolver.ts";
@@ -59,7 +59,7 @@ export function serviceProblem(
   const portName = servicePort.name ?? "";
   const hasEndpoints = (slice: discovery.EndpointSlice) =>
     slice.endpoints?.some((e) => e.conditions?.ready !== false) &&
-    slice.ports?.some((p) => (p.name ?? "") === portName && p.port !== undefined);
+    usablePort(slice, portName) !== undefined;
   if (slices.some(hasEndpoints)) return undefined;
   return unavailable(
     "MissingEndpoints",

@@ -2,7 +2,7 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf, usablePorts } from "../../api/rules/endpoint-slices.ts";
 import { badRequest, ignoreNotFound, notFound, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { urlPort } from "../../platform/url-port.ts";
@@ -136,9 +136,9 @@ export class ProxyBackends {
       .filter((slice) => serviceKeyOf(slice) === `${namespace}/${name}`);
     return fromRandomStart(slices)
       .sort((a, b) => rank(a) - rank(b))
-      .map(({ ports, endpoints }) => ({
-        ports: (ports ?? []).flatMap(({ name, port }) => (port ? [{ name, port }] : [])),
-        addresses: (endpoints ?? [])
+      .map((slice) => ({
+        ports: usablePorts(slice).map(({ name, port }) => ({ name, port })),
+        addresses: (slice.endpoints ?? [])
           .filter(({ conditions }) => conditions?.ready !== false)
           .map(({ addresses, nodeName, targetRef }) => ({
             ip: addresses[0]!,

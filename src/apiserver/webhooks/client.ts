@@ -2,7 +2,7 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf, usablePort } from "../../api/rules/endpoint-slices.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
@@ -154,7 +154,7 @@ export async function resolveServiceEndpoint(
     .watchCache.inNamespace(namespace);
   const origins = slices.flatMap(({ object }) => {
     const slice = object as discovery.EndpointSlice;
-    const targetPort = slice.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""))?.port;
+    const targetPort = usablePort(slice, servicePort.name);
     if (serviceKeyOf(slice) !== `${namespace}/${name}` || targetPort === undefined) return [];
     const ready = (slice.endpoints ?? []).filter((e) => e.conditions?.ready !== false);
     return ready.flatMap(({ addresses, nodeName }) =>

@@ -1,8 +1,10 @@
 // Finds the Service ports that ingress policies close, with the evaluation of reach.ts.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { protocols } from "../../api/rules/calico-values.ts";
 import type { BlockedPort } from "../../api/rules/connection.ts";
+import { usablePorts } from "../../api/rules/endpoint-slices.ts";
 import { isGatewayPod } from "../../api/rules/gateway-pod.ts";
 import { type Family, familyOf, formatAddress } from "../../api/rules/ip.ts";
 import { nodesWithoutPolicies } from "../../api/rules/proxy-mode.ts";
@@ -128,8 +130,7 @@ export async function findBlockedPorts(
     const service = labels?.[SERVICE_NAME_LABEL];
     if (!service || (inNamespace && namespace !== inNamespace)) return;
     for (const pod of evaluator.podsOf(slice))
-      for (const { name: portName = "", port, protocol = "TCP" } of slice.ports ?? []) {
-        if (!port) continue;
+      for (const { name: portName, port, protocol } of usablePorts(slice)) {
         const blockage = evaluator.evaluate(pod, protocols[protocol.toLowerCase()]!, port);
         if (blockage.closedToPods || blockage.closedToGateway)
           found.push({ namespace, service, portName, pod: pod.metadata.name!, port, ...blockage });

@@ -1,7 +1,7 @@
 // Finds what a connection to an IP address reaches, because policies apply after DNAT.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
-import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf, usablePort } from "../../api/rules/endpoint-slices.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import { explainMissingPorts } from "../../api/rules/missing-ports.ts";
 import { keyOf } from "../../client/resources.ts";
@@ -74,10 +74,10 @@ function endpointsOf(dialed: Dialed, node: string | undefined, objects: Objects)
   return objects.endpointSlices
     .filter((slice) => serviceKeyOf(slice) === keyOf(service))
     .filter(({ addressType }) => addressType === familyOf(dialed.address))
-    .flatMap(({ ports, endpoints }) => {
-      const port = ports?.find(({ name = "" }) => name === (servicePort.name ?? ""))?.port;
+    .flatMap((slice) => {
+      const port = usablePort(slice, servicePort.name);
       if (port === undefined) return [];
-      return (endpoints ?? [])
+      return (slice.endpoints ?? [])
         .filter(({ conditions }) => conditions?.ready !== false)
         .filter(({ nodeName }) => !isLocal || nodeName === entry)
         .map(({ addresses }) => ({ address: addresses[0]!, port, isMasqueraded, entry }));

@@ -1,7 +1,9 @@
 // Finds the pods behind a Service's port.
+
 import { json } from "node:stream/consumers";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { usablePort } from "../../api/rules/endpoint-slices.ts";
 import { relay } from "../../rpc/proxy/relay.ts";
 import { readyEndpoints, SERVICE_NAME_LABEL } from "../page/model/endpoints.ts";
 import type { UpstreamRequestBuilder } from "./upstream.ts";
@@ -40,7 +42,7 @@ export async function serviceBackends(
   const servicePort = spec?.ports?.find((one) => one.port === number && one.protocol === "TCP");
   if (!servicePort) throw new Error(`The Service has no TCP port ${number}.`);
   const backends = (items ?? []).flatMap((slice) => {
-    const port = slice.ports?.find(({ name = "" }) => name === (servicePort.name ?? ""))?.port;
+    const port = usablePort(slice, servicePort.name);
     return readyEndpoints(slice).flatMap(({ targetRef }) =>
       port && targetRef?.kind === "Pod" ? { pod: targetRef.name!, port } : [],
     );

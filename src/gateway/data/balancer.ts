@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { usablePort } from "../../api/rules/endpoint-slices.ts";
 import { fnv32a } from "../../api/rules/hash.ts";
 import { Maglev, tableSize } from "../../network/maglev/maglev.ts";
 import type { OpenTcp } from "../../platform/runtime/verified-socket.ts";
@@ -26,8 +27,9 @@ export function endpointsOf(
   slices: readonly discovery.EndpointSlice[],
   { port: name, family }: Backend,
 ): { host: string; port: number }[] {
-  const all = slices.flatMap(({ addressType, endpoints, ports }) => {
-    const port = ports?.find((p) => (p.name ?? "") === name)?.port;
+  const all = slices.flatMap((slice) => {
+    const { addressType, endpoints } = slice;
+    const port = usablePort(slice, name);
     if (!port || addressType === "FQDN") return [];
     return (endpoints ?? []).map(({ addresses, conditions }) => ({
       host: addresses[0]!,

@@ -1,10 +1,12 @@
 // Lets policies treat a Service's non-pod endpoints as pods. The cluster DNS can be a process on a
 // node, and a rule that allows "kube-dns pods, port 53" must match it, whichever port it listens
 // on.
+
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
 import type { Labels } from "../../../api/rules/calico-selector.ts";
 import { protocols } from "../../../api/rules/calico-values.ts";
+import { usablePorts } from "../../../api/rules/endpoint-slices.ts";
 import { formatAddress, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
 import { entityMatches } from "../graph/verdict.ts";
 import { KUBERNETES, type Member, ORCHESTRATOR, type Policy, type Rule } from "../model/types.ts";
@@ -37,10 +39,10 @@ export function hostBackendsOf(
         .filter((e) => e.targetRef?.kind !== "Pod")
         .flatMap(({ addresses = [] }) =>
           addresses.flatMap((text) =>
-            (slice.ports ?? []).flatMap(
-              ({ name, port: targetPort, protocol: protocolName = "TCP" }): HostBackend[] => {
-                const port = service.spec.ports?.find((p) => (p.name ?? "") === (name ?? ""))?.port;
-                if (port === undefined || targetPort === undefined) return [];
+            usablePorts(slice).flatMap(
+              ({ name, port: targetPort, protocol: protocolName }): HostBackend[] => {
+                const port = service.spec.ports?.find((p) => (p.name ?? "") === name)?.port;
+                if (port === undefined) return [];
                 const protocol = protocols[protocolName.toLowerCase()]!;
                 const address = formatAddress({
                   family: slice.addressType === "IPv6" ? "IPv6" : "IPv4",

@@ -1,7 +1,7 @@
 // Endpoints of Services, for rules that name a Service.
 import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
 import { protocols } from "../../../api/rules/calico-values.ts";
-import { serviceKeyOf } from "../../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf, usablePorts } from "../../../api/rules/endpoint-slices.ts";
 import { formatAddress, parseAddress } from "../../../api/rules/ip.ts";
 import { type Member, type Policy, SERVICE, servicePort } from "../model/types.ts";
 
@@ -17,11 +17,11 @@ export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefi
         return address ? [formatAddress(address)] : [];
       }),
     ),
-    ports: (slice.ports ?? []).flatMap(({ port, protocol = "TCP" }) =>
-      port
-        ? [{ name: servicePort(service), protocol: protocols[protocol.toLowerCase()]!, port }]
-        : [],
-    ),
+    ports: usablePorts(slice).map(({ port, protocol }) => ({
+      name: servicePort(service),
+      protocol: protocols[protocol.toLowerCase()]!,
+      port,
+    })),
   };
 }
 
