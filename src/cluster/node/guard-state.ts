@@ -1,6 +1,8 @@
 // What each of the cluster's objects adds to the state of the machine's guard.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { usablePorts } from "../../api/rules/endpoint-slices.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
@@ -39,14 +41,13 @@ export function servicePart(
  * @param addresses the machine's
  */
 export function slicePart(
-  { metadata, endpoints, ports }: discovery.EndpointSlice,
+  slice: discovery.EndpointSlice,
   addresses: ReadonlySet<string>,
 ): GuardPart {
+  const { metadata, endpoints } = slice;
   const ips = (endpoints ?? []).flatMap((e) => e.addresses.filter((ip) => addresses.has(ip)));
   if (ips.length === 0) return undefined;
-  const ownPorts = (ports ?? []).flatMap(({ protocol, port }) =>
-    port ? [portOf(protocol, port)] : [],
-  );
+  const ownPorts = usablePorts(slice).map(({ protocol, port }) => portOf(protocol, port));
   const { labels = {} } = metadata;
   const isAddon =
     labels[GATEWAY_SERVICE_LABEL] !== undefined || labels[MANAGED_BY_LABEL] === DNS_SLICE_MANAGER;
