@@ -6,6 +6,7 @@ import { isTerminal } from "../api/rules/pods.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { pods, serviceAccounts } from "../client/resources.ts";
 import { startApiServer } from "../testing/api-server.ts";
+import { impossibleStates } from "../testing/pod-states.ts";
 import { statusesOf } from "./kubelet/runtime.ts";
 import { Simulation } from "./simulation.ts";
 
@@ -36,8 +37,10 @@ async function* versionsOf(
     },
   });
   const options = { resourceVersion: metadata.resourceVersion };
-  for await (const event of api.watch(target, options, AbortSignal.any([])))
+  for await (const event of api.watch(target, options, AbortSignal.any([]))) {
+    expect(impossibleStates(event.object as core.Pod)).toEqual([]);
     yield event.object as core.Pod;
+  }
 }
 
 const simulate = (behavior: string) => ({ "kubun.dev/simulate": behavior });
@@ -78,7 +81,14 @@ test.each<[string, Record<string, string>, Partial<core.PodSpec>]>([
     { "simulate.kubun.dev/side": "fail" },
     { initContainers: [{ name: "side", image: "x", restartPolicy: "Always" }] },
   ],
-  ["a deadline of one second", {}, { activeDeadlineSeconds: 1 }],
+  [
+    "a deadline of one second and a readiness probe",
+    {},
+    {
+      activeDeadlineSeconds: 1,
+      containers: [{ name: "c", image: "x", readinessProbe: { tcpSocket: { port: 80 } } }],
+    },
+  ],
 ])("a pod with %s is never ready", async (_, annotations, spec) => {
   for await (const pod of versionsOf(annotations, { restartPolicy: "Always", ...spec })) {
     expect(isReady(pod)).toBe(false);

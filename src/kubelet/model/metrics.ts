@@ -75,6 +75,22 @@ export const metrics = {
     "kubelet_credential_provider_plugin_errors_total",
     "Failed runs of a credential provider.",
   ),
+  terminatedContainers: set.counter(
+    "kubelet_terminated_containers_total",
+    "Containers that have terminated, by type, exit code and reason.",
+  ),
+  imageVolumesRequested: set.counter(
+    "kubelet_image_volume_requested_total",
+    "Image volumes that containers have asked for.",
+  ),
+  imageVolumesMounted: set.counter(
+    "kubelet_image_volume_mounted_succeed_total",
+    "Image volumes that were mounted.",
+  ),
+  imageVolumeErrors: set.counter(
+    "kubelet_image_volume_mounted_errors_total",
+    "Image volumes that could not be mounted.",
+  ),
   preemptions: set.counter(
     "kubelet_preemptions",
     "Pods that were stopped for a critical pod, by the resource that it lacked.",
@@ -92,6 +108,8 @@ export const metrics = {
 // As in Prometheus' Go client, a histogram without labels is served before its first observation.
 for (const histogram of [metrics.podStart, metrics.relist, metrics.relistInterval])
   histogram.series();
+for (const name of ["imageVolumesRequested", "imageVolumesMounted", "imageVolumeErrors"] as const)
+  metrics[name].inc(0);
 
 const ttls = {
   client: set.gauge(

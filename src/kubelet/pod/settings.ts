@@ -22,7 +22,7 @@ export const podOptions = {
   volumeStatsAggPeriod: defaultIfZero(statsPeriod),
   unprobedReadyDelay: duration(
     UNPROBED_READY_DELAY,
-    "how long a container without a readiness or startup probe must run before it is ready",
+    "how long a container without a readiness or startup probe must run before its status shows it running and ready",
   ),
   allowUnenforcedLimits: bool(
     false,

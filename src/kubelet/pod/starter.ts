@@ -15,6 +15,7 @@ import { utf8 } from "../../pod/utf8.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";
 import { type ResolvedImage, WaitError } from "../images/manager.ts";
+import { metrics } from "../model/metrics.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
 import { conditionProblem } from "../node/runtime-status.ts";
 import type { Volume } from "../volumes/manager.ts";
@@ -269,6 +270,8 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
   const target = (container as coreV1.EphemeralContainer).targetContainerName;
 
   const images = await mountedImages(ctx, input);
+  const imageVolumes = images?.size ?? 0;
+  metrics.imageVolumesRequested.inc(imageVolumes);
   let id: string;
   try {
     const targetId = target ? findContainer(rt, target)?.id : undefined;
@@ -294,8 +297,10 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
             { cause: error },
           );
     record("Warning", "Failed", `Error: ${failed.message}`);
+    if (failed.reason === "CreateContainerError") metrics.imageVolumeErrors.inc(imageVolumes);
     throw failed;
   }
+  metrics.imageVolumesMounted.inc(imageVolumes);
   record("Normal", "Created", createdMessage(container.name, ctx.node.gates));
   try {
     await ctx.cri.runtime.startContainer({ containerId: id });

@@ -33,7 +33,13 @@ function flakyNode(clock = new SimulatedClock()) {
     cri: {
       runtime: { stopPodSandbox: async () => {}, removePodSandbox: () => step("removePodSandbox") },
     },
-    probes: { sync() {}, remove() {}, started: () => false, ready: () => false },
+    probes: {
+      sync() {},
+      remove() {},
+      delaysStatus: () => false,
+      started: () => false,
+      ready: () => false,
+    },
     statuses: { forget() {} },
     volumes: {
       tearDown: (_: string, keep: boolean) => step(`tearDown, ${keep ? "keeping" : "removing"}`),

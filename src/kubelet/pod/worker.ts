@@ -2,7 +2,8 @@
 // status. It is driven by events rather than by a periodic sync.
 //
 // As upstream, the status shows the containers as they are between two syncs. Only probe results
-// change it while a hook runs or containers are being stopped.
+// change it while a hook runs or containers are being stopped. The status of a start waits for
+// probes/ready-delay.ts.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -36,6 +37,7 @@ import {
   withProbeResults,
 } from "../../pod/status.ts";
 import { nonKubeletFields, preserveTerminalPhase } from "../../pod/status-patch.ts";
+import { newTerminations } from "../../pod/terminations.ts";
 import { formatPod } from "../../pod/title.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
@@ -71,6 +73,13 @@ const haveStarted = (containers: coreV1.Container[], before: RuntimePod, after: 
     return isNew && run?.state === "running" && !lifecycle?.postStart;
   });
 
+/** Whether no container that was running `before` has stopped. */
+const stillRun = (before: RuntimePod, after: RuntimePod): boolean =>
+  before.containers.every(
+    ({ id, state }) =>
+      state !== "running" || after.containers.some((c) => c.id === id && c.state === "running"),
+  );
+
 export class PodWorker {
   readonly uid: string;
   readonly #ctx: PodContext;
@@ -87,6 +96,8 @@ export class PodWorker {
   #status: coreV1.PodStatus | undefined;
   /** The phase that the containers amount to. The status lacks a terminal one until all have ended. */
   #phase: coreV1.PodStatus["phase"];
+  /** The state whose status is delayed. By the delay's end, the next sync may be half done. */
+  #unpublished: RuntimePod | undefined;
   #termination: TerminationCause | undefined;
   #stage: Stage = "running";
   /** Whether the final status has been published. */
@@ -272,8 +283,10 @@ export class PodWorker {
 
   /** Publishes a new probe result, even during a long sync. */
   probeResultChanged(): void {
-    const { probes, clock } = this.#ctx;
-    if (this.#status && !isTerminalPhase(this.#phase))
+    const { probes, pleg, clock } = this.#ctx;
+    const delayed = this.#unpublished;
+    if (delayed) this.#publishStatus(stillRun(delayed, pleg.get(this.uid)) ? delayed : undefined);
+    else if (this.#status && !isTerminalPhase(this.#phase))
       this.#setStatus(withProbeResults(this.#withStatus(), probes, clock.now()));
     this.requestSync();
   }
@@ -290,11 +303,10 @@ export class PodWorker {
     return { ...rt, containers };
   }
 
-  /** Computes the pod's status from the current runtime state, and queues it for the API server. */
-  #publishStatus(): void {
+  /** Computes the pod's status from the runtime's state, and queues it for the API server. */
+  #publishStatus(rt: RuntimePod = this.#observe()): void {
     if (this.#isFinal || this.#loop.isStopped) return;
     const { probes } = this.#ctx;
-    const rt = this.#observe();
     const pod = this.#withStatus();
     const isActive = this.#stage === "running" || this.#stage === "terminating";
     if (isActive) this.#checkDeadline();
@@ -327,6 +339,10 @@ export class PodWorker {
     });
     this.#phase = status.phase;
     if (isActive && isTerminalPhase(status.phase)) probes.remove(this.uid);
+    // A pod that is ending is no part of a rollout.
+    const isDelayed = this.#next().stage === "running" && probes.delaysStatus(this.uid);
+    this.#unpublished = isDelayed ? rt : undefined;
+    if (isDelayed) return;
     if (pod.status?.phase === "Pending" && status.phase === "Running")
       metrics.podStart.observe((this.#ctx.clock.elapsed() - this.#firstSeen) / 1000);
     const mayHaveContainers = isActive && !termination?.rejected;
@@ -338,6 +354,8 @@ export class PodWorker {
   }
 
   #setStatus(status: coreV1.PodStatus, clearResizeEvaluation = false): void {
+    for (const labels of newTerminations(this.status, status))
+      metrics.terminatedContainers.inc(1, labels);
     this.#status = status;
     this.#onStatusPublished?.();
     if (!this.#removed) this.#ctx.statuses.set(this.#pod, status, clearResizeEvaluation);

@@ -36,7 +36,7 @@ export interface ProbeManagerOptions {
   ): void;
   /** Whether probe durations are also recorded as Prometheus native histograms. */
   nativeHistograms?: boolean;
-  /** Without it, a container that has no readiness or startup probe is ready at once. */
+  /** Without it, a status shows each start at once. */
   readyDelay?: ReadyDelay;
   clock: Clock;
 }
@@ -204,9 +204,13 @@ export class ProbeManager implements ProbeResults {
   }
 
   ready(id: string): boolean {
-    if (this.#options.readyDelay?.isWaiting(id)) return false;
     const worker = this.#entries.get(id)?.workers.get("Readiness");
     return this.started(id) && (worker === undefined || worker.counter.result === "success");
+  }
+
+  /** Whether the pod's status must wait, because it would call a container ready too soon. */
+  delaysStatus(podUid: string): boolean {
+    return this.#options.readyDelay?.isWaiting(podUid) ?? false;
   }
 
   livenessFailed(id: string): boolean {

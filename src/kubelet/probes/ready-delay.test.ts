@@ -26,13 +26,13 @@ function started(fields: Partial<coreV1.Container> = {}, isReportedReady = false
   const waitsAfter = async (ms: number): Promise<boolean> => {
     clock.advance(ms);
     await nextTurn();
-    return delay.isWaiting(run.id);
+    return delay.isWaiting(pod.metadata.uid!);
   };
-  return { run, runtime, waitsAfter, working };
+  return { runtime, waitsAfter, working };
 }
 
 test.each([{}, { livenessProbe: { exec: {} } }])(
-  "a container with %j is ready once it has run for a second",
+  "a container with %j delays the status until it has run for a second",
   async (fields) => {
     const { waitsAfter } = started(fields);
     expect([await waitsAfter(999), await waitsAfter(1)]).toEqual([true, false]);
@@ -54,13 +54,7 @@ test("a container that is seen to work waits no longer", async () => {
   expect(await waitsAfter(1)).toBe(false);
 });
 
-test("a container is not ready if it has exited, and the kubelet has not heard of that", async () => {
-  const { run, runtime, waitsAfter } = started();
-  runtime.now = runtimePod([sandbox()], [{ ...run, state: "exited" }]);
-  expect(await waitsAfter(1000)).toBe(true);
-});
-
-test("a container is not ready while the runtime cannot be asked", async () => {
+test("the status waits while the runtime cannot be asked", async () => {
   const { runtime, waitsAfter } = started();
   const running = runtime.now;
   runtime.now = undefined;

@@ -1,6 +1,7 @@
-// A container without a readiness or startup probe is ready once it has run for a moment. Upstream
-// notices a start up to a second later, by which time a container that crashes at once has ended.
-// If that one were ready, a rollout would replace healthy pods with it.
+// A container without a readiness or startup probe is ready in the first status that shows it
+// running, so that status waits until the container has run for a moment. Upstream notices a start
+// up to a second later, by which time a container that crashes at once has ended. If that one were
+// ready, a rollout would replace healthy pods with it.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
@@ -14,7 +15,7 @@ export interface ReadyDelayOptions {
   whenWorking?: ((id: string) => Promise<void> | undefined) | undefined;
   /** Reads the pod from the runtime, because the kubelet may not have heard of an exit yet. */
   refresh(podUid: string): Promise<RuntimePod>;
-  /** Called after such a read, whatever it found. */
+  /** Called after such a read, which ends the wait whatever it found. */
   onChecked(podUid: string): void;
   clock: Clock;
 }
@@ -35,15 +36,16 @@ export class ReadyDelay {
   readonly #o: ReadyDelayOptions;
   /** The IDs of the running containers without such a probe, by pod UID. */
   readonly #known = new Map<string, ReadonlySet<string>>();
-  /** The timers of those that are not ready yet, by container ID. */
+  /** The timers of those that no status may show yet, by container ID. */
   readonly #waiting = new Map<string, Timer>();
 
   constructor(options: ReadyDelayOptions) {
     this.#o = options;
   }
 
-  isWaiting(id: string): boolean {
-    return this.#waiting.has(id);
+  /** Whether one of the pod's containers has only just started. */
+  isWaiting(podUid: string): boolean {
+    return this.#known.get(podUid)?.isDisjointFrom(this.#waiting) === false;
   }
 
   /** Follows the containers that the pod's status is about to show as running. */
@@ -93,8 +95,7 @@ export class ReadyDelay {
     const rt = await this.#o.refresh(podUid).catch(() => undefined);
     if (!this.#waiting.has(id)) return;
     if (!rt) return this.#wait(podUid, id, RETRY_PERIOD);
-    // One that has ended stays unready until the next `sync` forgets it.
-    if (rt.containers.some((c) => c.id === id && c.state === "running")) this.#waiting.delete(id);
+    this.#waiting.delete(id);
     this.#o.onChecked(podUid);
   }
 

@@ -52,6 +52,8 @@ class MemoryRuntime {
   readonly commands: string[] = [];
   /** Calls that fail: those above, "list", "status POD/CONTAINER", "pull IMAGE", commands and conditions. */
   readonly failing = new Set<string>();
+  /** The containers, such as "web/c", that exit with 1 200 ms after each start. */
+  readonly exitsAtOnce = new Set<string>();
   cgroupDriver = cri.CgroupDriver.SYSTEMD;
   readonly #held = new Map<string, Promise<void>>();
   readonly #sandboxes = new Map<string, cri.PodSandboxStatus>();
@@ -201,6 +203,8 @@ class MemoryRuntime {
       if (this.failing.has(call)) this.#exit(container, 128);
       this.#record(call);
       Object.assign(container.status, { state: CONTAINER_RUNNING, startedAt: this.#now() });
+      if (this.exitsAtOnce.has(nameOf(container)))
+        this.#clock.after(200, () => this.#exit(container, 1));
       return {};
     },
     stopContainer: async ({ containerId, timeout }) => {

@@ -4,7 +4,7 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { allContainers, isTerminal } from "../../api/rules/pods.ts";
+import { allContainers, isTerminal, longRunningContainers } from "../../api/rules/pods.ts";
 import { shouldRestartAfterExit } from "../../api/rules/restarts.ts";
 import { SIMULATED_RUNTIME } from "../../api/rules/simulated.ts";
 import type { EventType } from "../../client/events.ts";
@@ -70,6 +70,11 @@ interface PlannedExit {
   readonly code: number;
   readonly reason: string;
   readonly evicts: boolean;
+  /**
+   * Whether no status shows the run before its end. It would be ready, and a rollout would go on. A
+   * kubelet delays the status for that.
+   */
+  readonly isUnseen: boolean;
 }
 
 /** The exit code of a container that is stopped: 128 + SIGTERM. */
@@ -245,16 +250,14 @@ class PodSync {
     }
   }
 
-  /**
-   * A kubelet waits to see whether a container ends at once, so that it fails its rollout. Here the
-   * end is known in advance, so the other containers need not wait.
-   */
+  /** A container that is known to end at once does not pass its readiness probe. */
   #isReady(instance: RuntimeContainer): boolean {
     const spec = this.#specOf(instance);
     if (behaviorOf(this.#pod, spec).isUnready || this.#probeError(spec, "readinessProbe"))
       return false;
+    if (!spec.readinessProbe) return true;
     const lifetime = Math.min(
-      this.#plannedExit(instance)?.after ?? Number.POSITIVE_INFINITY,
+      this.#plannedExit(spec, instance.restartCount)?.after ?? Number.POSITIVE_INFINITY,
       (this.#pod.spec.activeDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1000,
     );
     return lifetime > UNPROBED_READY_DELAY;
@@ -296,17 +299,22 @@ class PodSync {
   }
 
   /** How this run of a container ends, or undefined if it runs until it is stopped. */
-  #plannedExit(instance: RuntimeContainer): PlannedExit | undefined {
-    const spec = this.#specOf(instance);
+  #plannedExit(spec: core.Container, restartCount: number): PlannedExit | undefined {
     const behavior = behaviorOf(this.#pod, spec);
     const { exit, runFor, failsPod, isOutOfMemory }: Behavior =
-      instance.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
+      restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
     if (exit === undefined && runFor === undefined && !runsToCompletion(this.#pod, spec))
       return undefined;
     const code = exit ?? 0;
-    const evicts = failsPod === true && shouldRestartAfterExit(spec, this.#pod.spec, code);
+    const restarts = shouldRestartAfterExit(spec, this.#pod.spec, code);
+    const evicts = failsPod === true && restarts;
     const after = runFor ?? (evicts ? MIN_LOOP_PERIOD : 0);
-    return { after, code, reason: isOutOfMemory ? "OOMKilled" : "", evicts };
+    const isUnseen =
+      restarts &&
+      after <= UNPROBED_READY_DELAY &&
+      !spec.readinessProbe &&
+      longRunningContainers(this.#pod.spec).includes(spec);
+    return { after, code, reason: isOutOfMemory ? "OOMKilled" : "", evicts, isUnseen };
   }
 
   #exitContainers(): void {
@@ -314,11 +322,12 @@ class PodSync {
       const spec = this.#specOf(instance);
       const { error } = behaviorOf(this.#pod, spec);
       if (error) this.#event("Warning", "Failed", `Error: ${error}`);
-      const planned = this.#plannedExit(instance);
+      const planned = this.#plannedExit(spec, instance.restartCount);
       if (!planned) continue;
-      const { after, code, reason, evicts } = planned;
+      const { after, code, reason, evicts, isUnseen } = planned;
       // Defer the exit to the next sync, so that watchers see the Running phase before Succeeded.
       if (
+        !isUnseen &&
         code === 0 &&
         after === 0 &&
         this.#justStarted.has(instance) &&
@@ -327,7 +336,7 @@ class PodSync {
         this.#nextSyncDelay = 0;
         continue;
       }
-      if (!this.#isDue(instance.startedAt + after)) continue;
+      if (!isUnseen && !this.#isDue(instance.startedAt + after)) continue;
       this.#exit(instance, code, reason);
       if (evicts)
         this.#termination = {
@@ -415,6 +424,14 @@ class PodSync {
       this.#event("Warning", "BackOff", wait.eventMessage);
       return wait;
     }
+    // An eviction has no backoff, so the time of an unseen run passes before its start.
+    const planned = last ? undefined : this.#plannedExit(spec, 0);
+    const since = pod.status?.startTime ? Date.parse(pod.status.startTime) : now;
+    if (planned?.evicts && planned.isUnseen && !this.#isDue(since + planned.after))
+      return {
+        reason: pod.spec.initContainers?.length ? "PodInitializing" : "ContainerCreating",
+        message: "",
+      };
     const startError = startErrors?.containerErrors.get(spec.name);
     if (startError?.reason === "InvalidImageName") {
       this.#event("Warning", "InspectFailed", startError.message, spec.name);

@@ -66,6 +66,12 @@ function delayDifferences([{ probeDelay: ours }, { probeDelay: upstream }]: Pair
   return isSooner ? [{ path: "seconds until a probe takes effect", ours, upstream }] : [];
 }
 
+/** An entry of upstream's means that `impossibleStates` is wrong. */
+function stateDifferences(pair: Pair): Difference[] {
+  const [ours, upstream] = pair.map(({ impossible }) => [...impossible]) as [string[], string[]];
+  return ours.length + upstream.length > 0 ? [{ path: "impossible states", ours, upstream }] : [];
+}
+
 /**
  * What differs once both kubelets are at rest.
  * @param turnover that of our pod before the move
@@ -82,7 +88,11 @@ async function compare(pair: Pair, turnover: number): Promise<Difference[]> {
       .map((path) => ({ path, ours: ours[path], upstream: upstream[path] }));
     const isDone = differences.length === 0 && pair.every((subject) => subject.isAtRest());
     if (isDone && quiet >= EQUAL_AFTER)
-      return [...sequenceDifferences(pair, pair[0].turnover > turnover), ...delayDifferences(pair)];
+      return [
+        ...sequenceDifferences(pair, pair[0].turnover > turnover),
+        ...delayDifferences(pair),
+        ...stateDifferences(pair),
+      ];
     if (quiet < DIFFERENT_AFTER) continue;
     return differences.length > 0 ? differences : [{ path: "not at rest", ours, upstream }];
   }

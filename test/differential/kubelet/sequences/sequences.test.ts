@@ -33,10 +33,7 @@ test.skipIf(lacksNodes)(
   "pods go through the same sequence of statuses, endpoints, hooks, probes and signals",
   async () => {
     await using cleanUp = new AsyncDisposableStack();
-    // The delay adds a status, running and not ready. The comparison of rollouts covers it.
-    const { api, ours, theirs } = cleanUp.use(
-      await startNodes({ ours: { unprobedReadyDelay: 0 } }),
-    );
+    const { api, ours, theirs } = cleanUp.use(await startNodes());
     const journal = cleanUp.use(new Journal());
     const port = await journal.listen(NODE_IP);
     const places = [ours, theirs].map(({ name }) => ({ namespace: name, host: NODE_IP, port }));

@@ -4,6 +4,7 @@ import type * as discovery from "../../../../src/api/gen/discovery/v1.ts";
 import { condition } from "../../../../src/api/rules/conditions.ts";
 import { initAndRegularContainers, isSidecar, isTerminal } from "../../../../src/api/rules/pods.ts";
 import { shouldRestartAfterExit } from "../../../../src/api/rules/restarts.ts";
+import { impossibleStates } from "../../../../src/testing/pod-states.ts";
 import { type ContainerJournal, type Journal, type ProbeType, probeTypes } from "./journal.ts";
 import { SLOW_PERIOD } from "./pods.ts";
 
@@ -57,6 +58,8 @@ export class Subject {
   endpoint: discovery.Endpoint | undefined;
   /** The values that each field of the status has had since the last move. */
   readonly history = new Map<string, string[]>();
+  /** What its statuses have shown that upstream never shows. */
+  readonly impossible = new Set<string>();
   readonly #journal: Journal;
 
   constructor(pod: core.Pod, journal: Journal) {
@@ -138,6 +141,7 @@ export class Subject {
 
   update(pod: core.Pod): void {
     this.pod = pod;
+    for (const state of impossibleStates(pod)) this.impossible.add(state);
     for (const [path, value] of Object.entries(statusView(pod))) {
       const values = this.history.get(path) ?? [];
       if (values.at(-1) !== value) this.history.set(path, [...values, value]);
