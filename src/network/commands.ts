@@ -12,6 +12,8 @@ export interface NftBase {
   /** Definitions by name: "{ type ipv4_addr; }". */
   sets?: Readonly<Record<string, string>>;
   maps?: Readonly<Record<string, string>>;
+  /** Conntrack's timeout policies. */
+  timeouts?: Readonly<Record<string, string>>;
   /**
    * A chain must come after the chains that it refers to. A base chain has a `hook`, such as
    * "filter hook forward priority filter".
@@ -72,8 +74,9 @@ const nameOf = ({ family, name }: NftTableId) => `${family} ${name}`;
 export const setOf = (element: string) => element.slice(0, element.indexOf(" "));
 
 /** The commands that create a table's base. */
-function baseOf(t: string, { sets = {}, maps = {}, chains }: NftBase): string[] {
+function baseOf(t: string, { sets = {}, maps = {}, timeouts = {}, chains }: NftBase): string[] {
   return [
+    ...Object.entries(timeouts).map(([name, policy]) => `add ct timeout ${t} ${name} ${policy}`),
     ...Object.entries(sets).map(([name, definition]) => `add set ${t} ${name} ${definition}`),
     ...Object.entries(maps).map(([name, definition]) => `add map ${t} ${name} ${definition}`),
     ...chains.flatMap(({ name, hook, rules }) => [

@@ -8,6 +8,7 @@ const sampleRules = {
   jhash: "jhash meta mark mod 2 0 accept",
   fib: "fib daddr type local accept",
   "ct mark": "ct mark 1 accept",
+  "ct timeout": 'ct timeout set "probe"',
 } as const;
 
 export type OptionalExpression = keyof typeof sampleRules;
@@ -17,8 +18,11 @@ function sampleTables(expressions: readonly OptionalExpression[]): string {
   const families =
     expressions.includes("fib") && existsSync("/proc/net/if_inet6") ? ["ip", "ip6"] : ["ip"];
   const rules = expressions.map((expression) => sampleRules[expression]).join("; ");
+  const objects = expressions.includes("ct timeout")
+    ? "  ct timeout probe { protocol tcp; policy = { close_wait: 1 }; }\n"
+    : "";
   return families
-    .map((family) => `table ${family} kubun-probe {\n  chain probe { ${rules}; }\n}\n`)
+    .map((family) => `table ${family} kubun-probe {\n${objects}  chain probe { ${rules}; }\n}\n`)
     .join("");
 }
 

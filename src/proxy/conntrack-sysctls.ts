@@ -13,10 +13,15 @@ export function applyConntrackSettings(
   settings: ConntrackSettings,
   setSysctl: (key: string, value: string) => void,
   log: Logger,
+  lacksOwnTimeouts = false,
 ): void {
-  if (Object.keys(conntrackSysctls(settings, 1, 0)).length === 0) return;
+  if (
+    Object.keys(conntrackSysctls(settings, { cpus: 1, buckets: 0, lacksOwnTimeouts })).length === 0
+  )
+    return;
   const buckets = Number(readText("/proc/sys/net/netfilter/nf_conntrack_buckets") ?? 0);
-  for (const [key, value] of Object.entries(conntrackSysctls(settings, cpus().length, buckets)))
+  const facts = { cpus: cpus().length, buckets, lacksOwnTimeouts };
+  for (const [key, value] of Object.entries(conntrackSysctls(settings, facts)))
     try {
       if (readText(`/proc/sys/${key}`) === undefined) throw new Error("nf_conntrack is not loaded");
       setSysctl(key, value);

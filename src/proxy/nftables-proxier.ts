@@ -15,6 +15,7 @@ import { canSetSysctl } from "../platform/linux/proc-sys.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock, Timer } from "../platform/time/clock.ts";
 import { cleanStaleEntries, udpFrontends } from "./conntrack.ts";
+import { ownTimeouts } from "./conntrack-settings.ts";
 import { FamilyTable } from "./family-table.ts";
 import { LocalhostListeners } from "./localhost-listeners.ts";
 import { addLocalReplyRoute } from "./mirrored.ts";
@@ -53,6 +54,7 @@ export class NftablesProxier implements Proxier {
   #checkedGeneration: number | undefined;
   #polledGeneration: number | undefined;
   #stopped = false;
+  lacksOwnTimeouts = false;
 
   constructor(options: ProxierOptions) {
     this.#options = options;
@@ -79,6 +81,7 @@ export class NftablesProxier implements Proxier {
       localhostNodePorts: this.#routesLocalhost,
       isMirrored,
       limitsNodePorts: options.nodeportAddresses.length > 0,
+      tcpTimeouts: ownTimeouts(options),
       maglev: new Maglev(),
       loadBalancing: options.serviceLoadBalancing,
       sharedPorts: options.sharedPorts,
@@ -121,6 +124,7 @@ export class NftablesProxier implements Proxier {
       );
     if (missingExpressions.includes("jhash"))
       this.#log.warn("The kernel lacks the module nft_hash; all Services pick endpoints at random");
+    this.lacksOwnTimeouts = missingExpressions.includes("ct timeout");
     for (const table of this.#tables) table.setLimits({ chainPerService, missingExpressions });
     if (!missingExpressions.includes("fib")) return;
     await this.#readLocalNetworks();

@@ -73,6 +73,8 @@ export interface ProxierOptions extends NetworkOptions, Settings<typeof proxyOpt
 }
 
 export interface Proxier {
+  /** After `prepare`: whether the cluster's connections need the machine's conntrack timeouts changed. */
+  readonly lacksOwnTimeouts?: boolean;
   /** What a sync changes, for messages. */
   readonly subject: string;
   /** Adapts to the machine. Called before the first sync. */

@@ -258,7 +258,8 @@ export class KubeProxy implements Component, ProxyStatus {
     if (this.#stop.signal.aborted) return;
     this.#proxier.start();
     const { setSysctl } = this.#options;
-    if (setSysctl) applyConntrackSettings(this.#options, setSysctl, this.#log);
+    if (setSysctl)
+      applyConntrackSettings(this.#options, setSysctl, this.#log, this.#proxier.lacksOwnTimeouts);
     this.#scheduleResync();
     this.#announce(nodeInformer.lister.size > 0);
   }

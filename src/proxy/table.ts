@@ -49,6 +49,8 @@ export interface TableOptions {
    * `localNetworksFragment`.
    */
   missingExpressions?: readonly OptionalExpression[];
+  /** Conntrack's seconds by TCP state, for the connections of pods and Services. */
+  tcpTimeouts?: Readonly<Record<string, number>> | undefined;
 }
 
 /** The options that depend on the machine's nft and kernel. */
@@ -160,6 +162,27 @@ function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
   );
 }
 
+/**
+ * Gives the cluster's connections their own timeouts. A nat chain sees only a connection's first
+ * packet, and none after another chain has masqueraded it, hence the early priority.
+ */
+function timeoutParts({ family, tcpTimeouts, missingExpressions }: TableOptions): NftBase {
+  if (!tcpTimeouts || missingExpressions?.includes("ct timeout")) return { chains: [] };
+  const { ip } = familySyntax[family];
+  const policy = Object.entries(tcpTimeouts).map(([state, seconds]) => `${state}: ${seconds}`);
+  const rules = ["ct status dnat", `${ip} saddr @pod-networks`, `${ip} daddr @pod-networks`].map(
+    (match) => `meta l4proto tcp ${match} ct timeout set "cluster" accept`,
+  );
+  return {
+    timeouts: { cluster: `{ protocol tcp; policy = { ${policy.join(", ")} }; }` },
+    chains: ["input", "postrouting"].map((hook) => ({
+      name: `timeouts-${hook}`,
+      hook: `nat hook ${hook} priority 50`,
+      rules,
+    })),
+  };
+}
+
 export function proxyBase(options: TableOptions): NftBase {
   const {
     family,
@@ -189,7 +212,9 @@ export function proxyBase(options: TableOptions): NftBase {
   };
   const nodePortMatch = limitsNodePorts ? `${ip} daddr @nodeport-networks ` : "";
   const nodePorts = `${localMatch(ip, "daddr", missing)} ${nodePortMatch}${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
+  const timeouts = timeoutParts(options);
   return {
+    ...timeouts,
     sets: {
       "cluster-ips": `{ type ${address}; }`,
       // Pairs each endpoint with itself, to match a pod that reaches itself through a Service.
@@ -305,6 +330,7 @@ export function proxyBase(options: TableOptions): NftBase {
         hook: "filter hook output priority filter",
         rules: ["ct state new jump unserved"],
       },
+      ...timeouts.chains,
       ...(options.isMirrored && family === "IPv4" && podCidrs.length > 0 ? mirroredChains : []),
       ...(onLoopback
         ? [

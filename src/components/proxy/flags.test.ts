@@ -65,7 +65,9 @@ test.each([
     `net/netfilter/nf_conntrack_${name}`,
     value,
   ]);
-  expect(conntrackSysctls(settings, 8, 65_536)).toEqual(Object.fromEntries(expected));
+  expect(conntrackSysctls(settings, { cpus: 8, buckets: 65_536, lacksOwnTimeouts: false })).toEqual(
+    Object.fromEntries(expected),
+  );
 });
 
 test("--masquerade-pod-egress=false still masquerades the machine's other nodes", async () => {

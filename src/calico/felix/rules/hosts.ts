@@ -177,7 +177,7 @@ export function hostBase(
   ndpMatch: string,
   bridge: string | undefined,
   failsafe: Failsafe,
-): Required<Omit<NftBase, "sets">> {
+): Required<Pick<NftBase, "maps" | "chains">> {
   return {
     maps: Object.fromEntries(
       hooks.map(({ name }) => [`${name}-by-link`, "{ type ifname : verdict; }"]),
