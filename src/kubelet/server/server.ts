@@ -435,9 +435,11 @@ export class KubeletServer {
     { url, route }: RequestPath,
   ): Promise<void> {
     const { settings } = this.options;
-    // Unauthenticated, like upstream's localhost health endpoint. It reveals nothing.
-    if (settings.anonymousAuth !== false && ["/healthz", "/healthz/ping"].includes(url.pathname))
-      return;
+    // Open to probes, like upstream's localhost health endpoint. It reveals nothing. A client that
+    // sends credentials is authorized as upstream's is.
+    const isAnonymous = certificate === undefined && headers.authorization === undefined;
+    const isProbe = isAnonymous && ["/healthz", "/healthz/ping"].includes(url.pathname);
+    if (isProbe && settings.anonymousAuth !== false) return;
     await this.#authorizer.check(
       certificate,
       acceptsTokens(settings) ? headers.authorization : undefined,

@@ -94,6 +94,9 @@ export function serverTests(subject: () => KubeletFixture): void {
     expect((await node.get("/containerLogs/default/nobody/c")).status).toBe(404);
     expect((await node.get("/exec/default/shell/c")).status).toBe(400);
     expect(await (await node.get("/healthz")).text()).toBe("ok");
+    expect((await node.get("/healthz", "developers")).status).toBe(403);
+    const probe = await fetch(node.url("/healthz"), { tls: { rejectUnauthorized: false } });
+    expect(probe.status).toBe(200);
   });
 
   test("reports pod resource usage", async () => {
