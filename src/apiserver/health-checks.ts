@@ -1,24 +1,37 @@
+import type { FeatureGates } from "../api/features/gates.ts";
 import type { Check, HealthChecks } from "./http/health.ts";
 import type { CompleteOptions } from "./options.ts";
 import type { Storages } from "./storage/storages.ts";
 
-/** Upstream's names for the work that this server does while it starts. */
-const startSteps = [
+const hooks = (...lines: string[]): string[] =>
+  lines.flatMap((line) => line.split(" ").map((name) => `poststarthook/${name}`));
+
+/** Upstream's names for the work that this server does while it starts, in its order. */
+const startSteps = (gates: FeatureGates): string[] => [
+  ...hooks(
+    "start-apiserver-admission-initializer generic-apiserver-start-informers",
+    "priority-and-fairness-config-consumer priority-and-fairness-filter",
+    "storage-object-count-tracker-hook start-apiextensions-informers",
+    "start-apiextensions-controllers crd-informer-synced start-system-namespaces-controller",
+    "start-cluster-authentication-info-controller start-kube-apiserver-identity-lease-controller",
+    "start-kube-apiserver-identity-lease-garbage-collector",
+  ),
+  ...(gates.enabled("WatchCacheInitializationPostStartHook") ? hooks("storage-readiness") : []),
+  ...hooks(
+    "start-legacy-token-tracking-controller start-service-ip-repair-controllers rbac/bootstrap-roles",
+    "scheduling/bootstrap-system-priority-classes priority-and-fairness-config-producer",
+    "bootstrap-controller start-kubernetes-service-cidr-controller start-kube-aggregator-informers",
+    "apiservice-status-local-available-controller apiservice-status-remote-available-controller",
+    "apiservice-registration-controller apiservice-discovery-controller",
+    "kube-apiserver-autoregistration",
+  ),
   "autoregister-completion",
-  ...[
-    "apiservice-discovery-controller apiservice-openapi-controller apiservice-openapiv3-controller",
-    "apiservice-registration-controller apiservice-status-local-available-controller",
-    "apiservice-status-remote-available-controller bootstrap-controller crd-informer-synced",
-    "generic-apiserver-start-informers kube-apiserver-autoregistration",
-    "priority-and-fairness-config-producer rbac/bootstrap-roles",
-    "scheduling/bootstrap-system-priority-classes start-apiextensions-controllers",
-    "start-apiextensions-informers start-cluster-authentication-info-controller",
-    "start-kube-aggregator-informers start-service-ip-repair-controllers start-system-namespaces-controller",
-  ].flatMap((line) => line.split(" ").map((name) => `poststarthook/${name}`)),
+  ...hooks("apiservice-openapi-controller apiservice-openapiv3-controller"),
 ];
 
 export function healthChecks(
   options: CompleteOptions,
+  gates: FeatureGates,
   storages: Storages,
   notReady: () => string | undefined,
   hasStarted: () => boolean,
@@ -40,10 +53,11 @@ export function healthChecks(
   const healthy = new Map<string, Check>(live);
   if (encryption) healthy.set("kms-providers", () => encryption.healthError());
   const started: Check = () => (hasStarted() ? undefined : "not finished");
+  const steps = (check: Check): [string, Check][] => startSteps(gates).map((name) => [name, check]);
   return {
-    started: new Map(startSteps.map((name) => [name, started])),
-    live,
-    healthy,
+    // As within upstream's --livez-grace-period: a restart would not shorten a slow start.
+    live: new Map([...live, ...steps(ping)]),
+    healthy: new Map([...healthy, ...steps(started)]),
     ready: new Map<string, Check>([
       ...healthy,
       ["etcd-readiness", () => main!.checkReadiness(readycheckTimeout)],
@@ -52,6 +66,7 @@ export function healthChecks(
         () => s.checkReadiness(readycheckTimeout),
       ]),
       ["informer-sync", informers],
+      ...steps(started),
       ["shutdown", notReady],
     ]),
   };

@@ -73,6 +73,7 @@ export class ApiServer implements Component {
     if (this.#hasPeers) peerLeases(this.#components.registry);
     const health = healthChecks(
       options,
+      this.#components.registry.gates,
       this.#components.storages,
       () => this.#notReadyReason,
       () => this.#hasStarted,

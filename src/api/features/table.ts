@@ -592,6 +592,7 @@ export const gatesByComponent = {
     "TokenRequestServiceAccountUIDValidation",
     "UnknownVersionInteroperabilityProxy",
     "UserNamespacesHostNetworkSupport",
+    "WatchCacheInitializationPostStartHook",
     "WatchList",
     "WatchListCompression",
   ],

@@ -20,13 +20,3 @@ test("health check metrics count by endpoint, and keep the last result", async (
     'kubernetes_healthchecks_total{name="etcd",type="livez",status="error"} 1',
   ]);
 });
-
-test("a post-start hook is served by name, and does not fail /livez", async () => {
-  const started = new Map([["poststarthook/rbac/bootstrap-roles", () => "not finished"]]);
-  const checks = { live: new Map(), ready: new Map(), started };
-  const ask = async (path: string) =>
-    (await health(path, new URLSearchParams(), checks, new HealthResults()))?.status;
-  expect(await ask("/livez")).toBe(200);
-  expect(await ask("/livez/poststarthook/rbac/bootstrap-roles")).toBe(500);
-  expect(await ask("/livez/poststarthook/rbac")).toBeUndefined();
-});

@@ -11,8 +11,6 @@ export interface HealthChecks {
   /** The checks of /healthz, if they differ from those of /livez. */
   readonly healthy?: ReadonlyMap<string, Check>;
   readonly ready: ReadonlyMap<string, Check>;
-  /** Steps of the start. They are served only by name, so a slow start does not fail /livez. */
-  readonly started?: ReadonlyMap<string, Check>;
 }
 
 /** Serves /healthz, /livez, /readyz and their individual checks. */
@@ -26,7 +24,7 @@ export async function health(
   const single = parts.length > 0 ? parts.join("/") : undefined;
   const all =
     kind === "readyz" ? checks.ready : (kind === "healthz" && checks.healthy) || checks.live;
-  const named = single === undefined ? undefined : (all.get(single) ?? checks.started?.get(single));
+  const named = single === undefined ? undefined : all.get(single);
   if (single !== undefined && !named) return undefined;
   const excluded = query.getAll("exclude");
   const lines: string[] = [];
