@@ -1,8 +1,9 @@
 // status.resources and status.allocatedResources of a pod as a whole (KEP-5419).
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { fromMilli, fromValue } from "../api/quantity.ts";
-import { type Amounts, podRequests } from "../api/rules/resources.ts";
+import { formatQuantity, fromMilli, fromValue } from "../api/quantity.ts";
+import { exactPodTotals, type Quantities } from "../api/rules/resources.ts";
+import { cachedByResources } from "../api/rules/resources-cache.ts";
 import { PAGE_SIZE, podTotals, reportedLimits } from "./resources.ts";
 
 /**
@@ -15,15 +16,25 @@ const MIN_LIMIT = 10;
 const quantity = (name: string, amount: number) =>
   name === "cpu" ? fromMilli(amount) : fromValue(amount, "BinarySI");
 
-const listOf = (amounts: Amounts): Record<string, string> =>
-  Object.fromEntries(Array.from(amounts, ([name, amount]) => [name, quantity(name, amount)]));
-
 type Resources = Required<Pick<coreV1.ResourceRequirements, "requests" | "limits">>;
 
-const totalsOf = (spec: coreV1.PodSpec, gates: FeatureGates): Resources => ({
-  requests: listOf(podRequests(spec)),
-  limits: listOf(reportedLimits(spec, gates)),
+const listOf = (exact: Quantities): Record<string, string> =>
+  Object.fromEntries(Array.from(exact, ([name, amount]) => [name, formatQuantity(amount)]));
+
+/** Sums of the spec's own quantities: as a number of bytes, 0.1Gi would be rounded. */
+const declaredTotals = cachedByResources((spec): Resources => {
+  const { requests, limits } = exactPodTotals(spec);
+  return { requests: listOf(requests), limits: listOf(limits) };
 });
+
+function totalsOf(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
+  const { requests, limits } = declaredTotals(spec);
+  const reported = reportedLimits(spec, gates);
+  return {
+    requests,
+    limits: Object.fromEntries(Object.entries(limits).filter(([name]) => reported.has(name))),
+  };
+}
 
 /**
  * The resources that a running pod's cgroup enforces. From 1.38 on, the pod's totals are reported
@@ -36,11 +47,11 @@ function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
   const memory =
     gates.has("PodStatusDeclaredMemory") && declared?.requests?.memory
       ? undefined
-      : podRequests(spec).get("memory");
+      : declaredTotals(spec).requests.memory;
   return {
     requests: {
       ...declared?.requests,
-      ...(memory === undefined ? {} : { memory: quantity("memory", memory) }),
+      ...(memory === undefined ? {} : { memory }),
       ...(cpuRequest > MIN_REQUEST ? { cpu: quantity("cpu", cpuRequest) } : {}),
     },
     limits: {
@@ -65,7 +76,7 @@ export function podResourcesStatus(
   actuated: coreV1.PodSpec | undefined,
   gates: FeatureGates,
 ): Pick<coreV1.PodStatus, "resources" | "allocatedResources"> {
-  const allocatedResources = listOf(podRequests(allocated));
+  const allocatedResources = declaredTotals(allocated).requests;
   const { requests, limits } = actuated ? enforced(actuated, gates) : totalsOf(allocated, gates);
   return {
     resources: { ...(isSet(limits) && { limits }), ...(isSet(requests) && { requests }) },

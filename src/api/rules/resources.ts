@@ -143,6 +143,14 @@ export function podRequests(
   return new Map(requests);
 }
 
+/** A pod's total requests and limits, without rounding. */
+export const exactPodTotals = (
+  spec: coreV1.PodSpec,
+): { requests: Quantities; limits: Quantities } => ({
+  requests: requestsOfPod(containerRequests(spec), spec),
+  limits: limitsOfPod(containerLimits(spec), spec),
+});
+
 /** The sum of the limits that are set, even if some containers have none. */
 export const podLimits = (spec: coreV1.PodSpec): Amounts =>
   amounts(limitsOfPod(containerLimits(spec), spec));
