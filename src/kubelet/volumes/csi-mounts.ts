@@ -24,7 +24,6 @@ import {
   type VolumeData,
 } from "./csi-data.ts";
 import { CALL_TIMEOUT, isFinalError, isInfeasible } from "./csi-errors.ts";
-import { expandIfNeeded } from "./csi-expansion.ts";
 import { attachmentName, inlineHandle, uniqueVolumeName } from "./csi-names.ts";
 import { capability, podInfo, supportsFsGroup } from "./csi-requests.ts";
 import {
@@ -35,6 +34,7 @@ import {
   unstageIfUnused,
   withVolumeLock,
 } from "./csi-staging.ts";
+import { expandIfNeeded } from "./expansion.ts";
 import { setVolumeOwnership } from "./ownership.ts";
 import {
   AttachLimitError,

@@ -17,7 +17,9 @@ import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { metrics } from "../model/metrics.ts";
 import { HeldDevices } from "./block-devices.ts";
+import { loadVolumeData } from "./csi-data.ts";
 import { EXCLUSIVE_VOLUMES_DIR, ExclusiveVolumes } from "./exclusive.ts";
+import { expandLocalVolume, isExpandedByKubelet } from "./local-expansion.ts";
 import { LOCAL_VOLUMES_DIR, type LocalVolume, LocalVolumeUsers } from "./local-users.ts";
 import {
   ClaimError,
@@ -65,6 +67,8 @@ export interface Volume {
 
 interface ResolvedVolume extends Volume {
   plugin: MountPlugin;
+  /** See `pluginName`. */
+  pluginName: string;
   target: VolumeTarget;
   /** The name of the PVC, if any. */
   claim?: string;
@@ -92,11 +96,13 @@ const isClaimReadOnly = (pod: coreV1.Pod, claim: string | undefined): boolean =>
 const SUBPATHS_DIR = "volume-subpaths";
 const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
 
-const pluginName = ({ dirName }: MountPlugin): string => `kubernetes.io/${dirName}`;
+/** A plugin's name in metrics, with that of its CSI driver. */
+const pluginName = ({ dirName }: MountPlugin, driver: string | undefined): string =>
+  `kubernetes.io/${dirName}${driver ? `:${driver}` : ""}`;
 
 /** Records an operation of a volume plugin in storage_operation_duration_seconds. */
 async function measure(
-  plugin: MountPlugin,
+  plugin: string,
   operation: "volume_mount" | "volume_unmount",
   work: () => Promise<void>,
 ): Promise<void> {
@@ -110,7 +116,7 @@ async function measure(
       migrated: "false",
       operation_name: operation,
       status,
-      volume_plugin: pluginName(plugin),
+      volume_plugin: plugin,
     };
     metrics.storage.observe((performance.now() - startedAt) / 1000, labels);
   }
@@ -124,8 +130,8 @@ interface PodOperations {
    * sees the mounts that they create.
    */
   readonly calls: Set<Promise<void>>;
-  /** The plugin of each volume whose source has been found, mounted or not. */
-  readonly desired: Map<string, MountPlugin>;
+  /** The `pluginName` of each volume whose source has been found, mounted or not. */
+  readonly desired: Map<string, string>;
 }
 
 export class VolumeManager {
@@ -219,7 +225,7 @@ export class VolumeManager {
       this.#exclusive.claim(resolved.target);
       // A CSI driver is called even if the mount is unresponsive, because the call may repair it.
       if (!resolved.plugin.tearDown) await checkMountResponsive(resolved.path);
-      await measure(resolved.plugin, "volume_mount", () =>
+      await measure(resolved.pluginName, "volume_mount", () =>
         resolved.plugin.setUp(resolved.source as never, resolved.target),
       );
     });
@@ -291,7 +297,8 @@ export class VolumeManager {
         ? join(volumeDir(), plugin.mountSubdirectory ?? "")
         : (this.#options.paths?.toPerNodePath(specPath) ?? specPath);
     const isProjected = plugin.isProjected ?? false;
-    this.#operations.get(pod.metadata.uid!)?.desired.set(name, plugin);
+    const qualifiedName = pluginName(plugin, volume.csi?.driver);
+    this.#operations.get(pod.metadata.uid!)?.desired.set(name, qualifiedName);
     const target = {
       pod,
       name,
@@ -304,6 +311,7 @@ export class VolumeManager {
     const isSourceReadOnly = (volume.csi ?? volume.nfs)?.readOnly ?? false;
     return {
       plugin,
+      pluginName: qualifiedName,
       source,
       target,
       path,
@@ -333,7 +341,8 @@ export class VolumeManager {
     const clock = this.#options.csi.clock ?? realClock;
     for (const resolved of [...this.#volumes.values()].flatMap((each) => [...each.values()])) {
       const { plugin, target, path } = resolved;
-      if (!plugin.reconcile || this.#reconciling.has(path)) continue;
+      if (!(plugin.reconcile || isExpandedByKubelet(target)) || this.#reconciling.has(path))
+        continue;
       this.#reconciling.add(path);
       const work = this.#call(resolved, () => this.#reconcileVolume(resolved))
         .catch((error: unknown) => void this.#reconcileErrors.push([target.pod, error]))
@@ -355,7 +364,11 @@ export class VolumeManager {
       resolved.isInherited = false;
       await this.#markSetUp(target.pod, target.name, resolved);
     }
-    await plugin.reconcile!(source as never, target);
+    if (plugin.reconcile) await plugin.reconcile(source as never, target);
+    else {
+      const device = plugin.type === "localDevice" ? target.volume!.spec.local!.path : undefined;
+      await expandLocalVolume(target, device);
+    }
   }
 
   /** Ends the measurements, and closes the devices that this kubelet holds open. */
@@ -409,11 +422,14 @@ export class VolumeManager {
     detachAllUnder(subPaths);
     await removeTree(subPaths);
     // One volume that fails or hangs must not keep the others on this node.
-    const calls = names.map((name) =>
-      measure(plugin, "volume_unmount", () =>
-        plugin.tearDown!(join(pluginDir, name, plugin.mountSubdirectory ?? ""), this.#options),
-      ),
-    );
+    const calls = names.map(async (name) => {
+      const path = join(pluginDir, name, plugin.mountSubdirectory ?? "");
+      // The teardown reports data that cannot be read.
+      const data = await loadVolumeData(path).catch(() => undefined);
+      await measure(pluginName(plugin, data?.driverName), "volume_unmount", () =>
+        plugin.tearDown!(path, this.#options),
+      );
+    });
     await Promise.allSettled(calls);
     await Promise.all(calls);
   }
@@ -421,11 +437,9 @@ export class VolumeManager {
   /** Lists the plugin of each desired volume and of each mounted one. */
   inventory(): { desired: string[]; actual: string[] } {
     return {
-      desired: [...this.#operations.values()].flatMap(({ desired }) =>
-        Array.from(desired.values(), pluginName),
-      ),
+      desired: [...this.#operations.values()].flatMap(({ desired }) => [...desired.values()]),
       actual: [...this.#volumes.values()].flatMap((volumes) =>
-        Array.from(volumes.values(), ({ plugin }) => pluginName(plugin)),
+        Array.from(volumes.values(), (volume) => volume.pluginName),
       ),
     };
   }

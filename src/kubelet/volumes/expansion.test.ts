@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { persistentVolumeClaims, resource } from "../../client/resources.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { expandIfNeeded } from "./csi-expansion.ts";
+import { expandIfNeeded } from "./expansion.ts";
 import type { VolumeHost, VolumeTarget } from "./plugin.ts";
 
 const FAILED = "1Gi NodeResizeInProgress Other,NodeResizeError";
