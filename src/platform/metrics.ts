@@ -52,6 +52,13 @@ export function metricFamily(
   return formatFamily(name, help, type, lines);
 }
 
+/** A gauge of how often each set of labels occurs. */
+export function countFamily(name: string, help: string, occurrences: readonly Labels[]): string {
+  const groups = Map.groupBy(occurrences, labelText).values();
+  const samples = Array.from(groups, (group): Sample => [group[0]!, group.length]);
+  return samples.length === 0 ? "" : metricFamily(name, help, "gauge", samples);
+}
+
 interface Metric {
   lines(): string[];
   delete(labels: Labels): void;

@@ -26,6 +26,7 @@ import { create, patch, remove, type Write } from "../framework/write.ts";
 import { attachFailure, type NodePlan, reconcileNode, type VolumeToAttach } from "./core.ts";
 import { DesiredVolumes } from "./desired.ts";
 import { Holders } from "./holders.ts";
+import { attachmentCounts, timeAttachments } from "./metrics.ts";
 import { attachmentName, sourceOf, uniqueVolumeName } from "./names.ts";
 
 /** In milliseconds (upstream's maxDurationBeforeRetry). */
@@ -125,13 +126,24 @@ class AttachDetachController implements Controller {
         this.#queue.add(spec.nodeName);
       },
     });
+    timeAttachments(ctx, this.#attachments);
   }
 
+  readonly #collect = (): string =>
+    attachmentCounts(
+      this.#nodes.lister
+        .list()
+        .flatMap(({ metadata }) => [...this.#desired.of(metadata.name!).values()]),
+      this.#attachments.lister.list(),
+    );
+
   start(): void {
+    this.#ctx.controllerMetrics?.collectors.add(this.#collect);
     this.#queue.start();
   }
 
   stop(): Promise<void> {
+    this.#ctx.controllerMetrics?.collectors.delete(this.#collect);
     return this.#queue.stop();
   }
 

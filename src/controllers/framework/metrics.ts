@@ -1,7 +1,11 @@
 // The metrics of single controllers, under upstream's names.
 import { exponentialBuckets, MetricSet } from "../../platform/metrics.ts";
 
+const storageBuckets = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600];
+
 export class ControllerMetrics {
+  /** Those of running controllers that read their values at each scrape. */
+  readonly collectors = new Set<() => string>();
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;
   readonly jobSyncs = this.#set.counter(
@@ -30,9 +34,19 @@ export class ControllerMetrics {
     "node_collector_evictions_total",
     "Nodes that were tainted so that their pods are evicted, by zone.",
   );
+  readonly volumeOperations = this.#set.histogram(
+    "volume_operation_total_seconds",
+    "Seconds from the request until a volume was provisioned or deleted, by plugin.",
+    storageBuckets,
+  );
+  readonly attachOperations = this.#set.histogram(
+    "storage_operation_duration_seconds",
+    "Seconds to attach or detach a volume, by plugin and status.",
+    storageBuckets,
+  );
 
   text(): string {
     this.cronJobSkew.series();
-    return this.#set.text();
+    return this.#set.text() + Array.from(this.collectors, (collect) => collect()).join("");
   }
 }

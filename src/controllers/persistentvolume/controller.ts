@@ -32,6 +32,7 @@ import { Expectations } from "../framework/expectations.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { remove, type Write } from "../framework/write.ts";
 import { syncClaim } from "./claim.ts";
+import { timeOperations, volumeCounts } from "./metrics.ts";
 import { abandonVolume, failVolume, hostPathToDelete, syncVolume, waitsForNode } from "./volume.ts";
 
 /** In milliseconds. Upstream syncs every PVC and PV this often. */
@@ -207,9 +208,15 @@ export function persistentVolumeBinder(
     quiet.changed("");
   };
   classes.on({ add: onClass, update: (_, changed) => onClass(changed) });
+  timeOperations(ctx, claims, volumes);
+  const collect = (): string => volumeCounts(volumes.lister.list(), claims.lister.list());
   return {
-    start: () => queue.start(),
+    start() {
+      ctx.controllerMetrics?.collectors.add(collect);
+      queue.start();
+    },
     async stop() {
+      ctx.controllerMetrics?.collectors.delete(collect);
       await queue.stop();
       quiet.stop();
     },

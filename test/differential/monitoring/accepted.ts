@@ -91,13 +91,13 @@ const metricDifferences: readonly Row<RegExp>[] = [
   {
     accepts: [
       prefixes(
-        "attachdetach_ endpoint_slice_ ephemeral_volume_ garbagecollector_ pv_collector_ replicaset_controller_ resourceclaim_controller_ retroactive_ root_ca_ taint_eviction_ ttl_after_ " +
+        "endpoint_slice_ ephemeral_volume_ garbagecollector_ replicaset_controller_ resourceclaim_controller_ retroactive_ root_ca_ taint_eviction_ ttl_after_ " +
           "job_controller_(job_finished_indexes|job_pods_creation|terminated_pods)_ node_collector_(unhealthy|update|zone)_",
         "kube-controller-manager",
       ),
     ],
     difference:
-      "Single controllers have only their STABLE metrics: those of Jobs, CronJobs and node evictions.",
+      "Single controllers have only the metrics of Jobs, CronJobs, node evictions, PersistentVolumes and their attachments.",
     reason: NOT_RECORDED,
   },
   {
