@@ -1,6 +1,7 @@
 // Supervises the gateway from the main process. The gateway's process and pod exist while the
 // cluster has an Ingress or Gateway.
 
+import { DemandLoop } from "./demand-loop.ts";
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { deepEqual } from "../../../api/equal.ts";
@@ -27,9 +28,6 @@ import type { GatewayProgramSettings, LiveProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
 
-/** Milliseconds that an unused gateway stays, for its last requests and for a replaced Ingress. */
-const LINGER_TIME = 30_000;
-
 export interface OnDemandGatewayOptions extends Omit<AddonProcessOptions, "name" | "settings"> {
   cluster: ClusterSpec & { id: string };
   transport: ApiTransport;
@@ -47,10 +45,12 @@ export class OnDemandGateway implements Component {
   readonly #reservations = { http: new PortReservation(), https: new PortReservation() };
   #process: AddonProcess | undefined;
   #api: GatewayProgramSettings["api"] | undefined;
-  #isActive = false;
-  /** Starts and stops of the process take turns. */
-  #lastTransition: Promise<void> = Promise.resolve();
-  #lingerTimer: Timer | undefined;
+  readonly #loop = new DemandLoop({
+    isNeeded: () => this.#classes.isNeeded,
+    start: () => this.#activate(),
+    stop: () => this.#deactivate(),
+    log,
+  });
   #stopped = false;
 
   constructor(options: OnDemandGatewayOptions) {
@@ -58,7 +58,7 @@ export class OnDemandGateway implements Component {
     this.#classes = new ClassController(
       options.transport,
       options.settings.ingressClass,
-      () => void this.#followDemand(),
+      () => this.#loop.demandChanged(),
     );
   }
 
@@ -76,16 +76,15 @@ export class OnDemandGateway implements Component {
   async start(): Promise<void> {
     await this.#endMovedProcess();
     await Promise.all([this.#classes.start(), this.#choosePorts()]);
-    if (this.#isRunning) await this.#activate();
-    await this.#followDemand();
-    if (!this.#isActive) removeGatewayPod(this.#options.runDir);
+    await this.#loop.start(this.#isRunning);
   }
 
   notReady(): string | undefined {
-    return this.#process?.notReady();
+    return this.#loop.problem ?? this.#process?.notReady();
   }
 
   async childStatuses(): Promise<ComponentStatus[]> {
+    if (this.#loop.problem) return componentStatuses([this], "");
     if (this.#process)
       return (await this.#process.childStatuses()).map((row) => ({ ...row, name: this.name }));
     await this.#choosePorts().catch((error) =>
@@ -96,8 +95,7 @@ export class OnDemandGateway implements Component {
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    clearTimeout(this.#lingerTimer);
-    await Promise.all([this.#classes.stop(), this.#process?.stop()]);
+    await Promise.all([this.#classes.stop(), this.#loop.stop(), this.#process?.stop()]);
     for (const reservation of Object.values(this.#reservations)) reservation.release();
   }
 
@@ -124,39 +122,23 @@ export class OnDemandGateway implements Component {
       await terminateGroup(dir, `addon ${this.name}`);
   }
 
-  async #followDemand(): Promise<void> {
-    if (this.#stopped) return;
-    if (this.#classes.isNeeded) {
-      clearTimeout(this.#lingerTimer);
-      this.#lingerTimer = undefined;
-      await this.#activate();
-    } else if (this.#isActive)
-      this.#lingerTimer ??= setTimeout(() => this.#deactivate(), LINGER_TIME);
-  }
-
-  #deactivate(): void {
-    this.#isActive = false;
-    this.#lastTransition = this.#lastTransition
-      .then(async () => {
-        await this.#process?.terminate();
-        this.#process = undefined;
-        removeGatewayPod(this.#options.runDir);
-      })
-      .catch((error) => log.error("Failed to stop the gateway", error));
-  }
-
-  #activate(): Promise<void> {
-    if (this.#isActive) return this.#lastTransition;
-    this.#isActive = true;
+  async #activate(): Promise<void> {
     const { cluster, settings } = this.#options;
-    // A process that fails is started again, and `status` shows why.
-    this.#lastTransition = this.#lastTransition
-      .then(() => this.#choosePorts())
-      .catch((error) => log.error("Failed to check the ports for Ingresses", error))
-      .then(() => gatewayPodImage(cluster, settings.runtimeSocket))
-      .then((image) => (this.#stopped ? undefined : this.#startProcess(image)))
-      .catch((error) => log.error("Failed to start the gateway", error));
-    return this.#lastTransition;
+    // A process that could not start would otherwise be restarted beside the new one.
+    await this.#endProcess();
+    await this.#choosePorts();
+    const image = await gatewayPodImage(cluster, settings.runtimeSocket);
+    if (!this.#stopped) await this.#startProcess(image);
+  }
+
+  async #deactivate(): Promise<void> {
+    await this.#endProcess();
+    removeGatewayPod(this.#options.runDir);
+  }
+
+  async #endProcess(): Promise<void> {
+    await this.#process?.terminate();
+    this.#process = undefined;
   }
 
   async #choosePorts(): Promise<void> {
