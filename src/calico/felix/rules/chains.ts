@@ -1,9 +1,11 @@
 // Renders policy chains and endpoint chains. "accept" only ends the current base chain, so egress
 // and ingress are both checked.
+
 import type { Family } from "../../../api/rules/ip.ts";
 import type { TierPolicies } from "../graph/graph.ts";
 import type { Direction, Policy, Rule } from "../model/types.ts";
 import { matchLines } from "./match.ts";
+import { mergeRules } from "./merge-rules.ts";
 import { hashOf, policyChain } from "./names.ts";
 
 /** Calico's log prefix, which tools search for, and the level of its iptables rules. */
@@ -38,7 +40,7 @@ function linesOf(
     log: LOG,
     pass: next,
   };
-  return rules.flatMap((rule) =>
+  return mergeRules(rules).flatMap((rule) =>
     matchLines(rule, family).map((match) => `${match} ${verdicts[rule.action]}`.trim()),
   );
 }
