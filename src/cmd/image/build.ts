@@ -248,7 +248,7 @@ If none is installed, kubun installs Buildah.
 Base images that the cluster has are not pulled.
 Without a Dockerfile, the image runs the start script of DIR/package.json on Bun.
 Without either, DIR becomes the image's root file system.
-Both leave out .env files, keys and other credentials.`,
+Both leave out credentials, and what Git ignores except dependencies and build output.`,
   usage: "DIR -t NAME",
   examples: [
     [
@@ -304,6 +304,10 @@ Both leave out .env files, keys and other credentials.`,
     for (const path of context.credentialPaths)
       process.stderr.write(
         `Leaving out ${JSON.stringify(path)}, which may hold credentials. To copy it, add !${path} to .dockerignore.\n`,
+      );
+    for (const path of context.gitIgnoredPaths)
+      process.stderr.write(
+        `Leaving out ${JSON.stringify(path)}, which Git ignores. To copy it, add !${path} to .dockerignore.\n`,
       );
     if (!values.quiet)
       for (const path of context.sensitivePaths)

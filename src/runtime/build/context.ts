@@ -1,15 +1,9 @@
 // The build context, which is the same for every builder. It excludes ignored files, and also data
 // directories and backups, which contain a cluster's keys and are often inside a project. Without
-// a Dockerfile, it excludes other credentials too. Paths are as in images/bytes.ts, and the root is "".
-import {
-  closeSync,
-  lstatSync,
-  openSync,
-  readFileSync,
-  readSync,
-  realpathSync,
-  type Stats,
-} from "node:fs";
+// a Dockerfile, it excludes other credentials too, and what Git ignores.
+// Paths are as in images/bytes.ts, and the root is "".
+
+import { lstatSync, readFileSync, realpathSync, type Stats } from "node:fs";
 import { posix } from "node:path";
 import { backupMagic } from "../../platform/backup-magic.ts";
 import { bytesOf, toByteString } from "../images/bytes.ts";
@@ -20,6 +14,7 @@ import {
   isInDependency,
   MAX_CREDENTIAL_SIZE,
 } from "./credentials.ts";
+import { headOf, IgnoredFiles } from "./ignored-files.ts";
 import type { NewFile } from "./image-root.ts";
 import { fileAt, namesIn } from "./layer.ts";
 import { compilePattern, IgnoreMatcher, ignoreLines } from "./patterns.ts";
@@ -49,21 +44,28 @@ function isDataDir(path: string): boolean {
   );
 }
 
-function isBackup(path: string): boolean {
-  const head = Buffer.alloc(backupMagic.length);
-  const fd = openSync(bytesOf(path), "r");
-  try {
-    readSync(fd, head);
-  } finally {
-    closeSync(fd);
-  }
-  return head.equals(backupMagic);
+/** A snapshot of etcd is a bbolt file with a SHA-256 digest after its last page. */
+const BBOLT_MAGIC = { value: 0xed0cdaed, offset: 16 };
+
+function isBackup(path: string, { size }: Stats): boolean {
+  const head = headOf(bytesOf(path), BBOLT_MAGIC.offset + 4);
+  return (
+    head.subarray(0, backupMagic.length).equals(backupMagic) ||
+    (head.readUInt32LE(BBOLT_MAGIC.offset) === BBOLT_MAGIC.value && size % 512 === 32)
+  );
 }
 
-function shortText(path: string, stats: Stats | undefined): string | undefined {
+function shortContent(path: string, stats: Stats | undefined): Buffer | undefined {
   if (!stats?.isFile() || stats.size > MAX_CREDENTIAL_SIZE) return undefined;
-  const bytes = ifReadable(() => readFileSync(bytesOf(path)));
-  return bytes?.includes(0) ? undefined : bytes?.toString("latin1");
+  return ifReadable(() => readFileSync(bytesOf(path)));
+}
+
+/** What a project's package.json says about its files. */
+export interface ProjectFiles {
+  /** The relative paths of the programs that it runs. */
+  entryPoints?: readonly string[];
+  /** The names of the dependencies that are copies of local directories. */
+  localPackages?: readonly string[];
 }
 
 /** An exception such as !src/** lists what to build, and says nothing about the credentials there. */
@@ -81,7 +83,10 @@ export class BuildContext {
   readonly sensitivePaths: string[] = [];
   /** The same for other credentials. */
   readonly credentialPaths: string[] = [];
+  /** The same for what Git ignores. */
+  readonly gitIgnoredPaths: string[] = [];
   readonly #root: string;
+  readonly #localPackages: readonly string[];
   /**
    * The literal paths of "!" rules in the ignore file. Only these, such as a CA certificate, may be
    * copied from a data directory.
@@ -91,19 +96,24 @@ export class BuildContext {
   readonly #wantedCredentials: readonly RegExp[] | undefined;
 
   /** The context of a build without a Dockerfile, where the user has not chosen what to copy. */
-  static withoutCredentials(dir: string, lines = ignoreLines(dir, undefined)): BuildContext {
-    return new BuildContext(dir, undefined, lines, true);
+  static withoutCredentials(
+    dir: string,
+    lines = ignoreLines(dir, undefined),
+    project: ProjectFiles = {},
+  ): BuildContext {
+    return new BuildContext(dir, undefined, lines, project);
   }
 
   /**
    * @param lines the ignore rules
+   * @param project set if credentials and what Git ignores are left out
    * @throws Error if the directory is itself a data directory, or an ignore file is not valid
    */
   constructor(
     dir: string,
     dockerfile?: string,
     lines = ignoreLines(dir, dockerfile),
-    excludesCredentials = false,
+    project?: ProjectFiles,
   ) {
     this.dir = realpathSync(dir);
     this.#root = toByteString(this.dir);
@@ -116,22 +126,48 @@ export class BuildContext {
       .flatMap((line) => /^\s*!\s*(.*\S)/.exec(line)?.[1] ?? [])
       .map((path) => posix.normalize(`/${path}`).replace(/\/$/, ""));
     this.#explicitIncludes = exceptions.map(toByteString);
-    this.#wantedCredentials = excludesCredentials
+    this.#localPackages = project?.localPackages ?? [];
+    this.#wantedCredentials = project
       ? exceptions.filter(namesFile).map((pattern) => compilePattern(pattern, true))
       : undefined;
-    this.excludedPaths = new Set(this.#scan("", rules, false).excludedPaths);
+    const entryPoints = project?.entryPoints?.map((path) => posix.join(this.dir, path)) ?? [];
+    const git = project && IgnoredFiles.at(this.dir, entryPoints);
+    this.excludedPaths = new Set(this.#scan("", rules, false, git).excludedPaths);
   }
 
-  #isUnwantedCredential(path: string, stats: Stats | undefined): boolean {
+  /** The list in which to name a path that is left out although the ignore file keeps it. */
+  #reasonToExclude(
+    path: string,
+    stats: Stats | undefined,
+    git?: IgnoredFiles,
+  ): string[] | undefined {
+    const full = this.#root + path;
+    const isDirectory = stats?.isDirectory();
+    if (
+      ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full, stats)))
+    )
+      return this.sensitivePaths;
     const wanted = this.#wantedCredentials;
-    if (!wanted || wanted.some((pattern) => pattern.test(text(path)))) return false;
-    return this.#isCredential(path, stats);
+    if (!wanted || wanted.some((pattern) => pattern.test(text(path)))) return undefined;
+    if (this.#isCredential(path, stats)) return this.credentialPaths;
+    const type = isDirectory ? "directory" : stats?.isFile() ? "file" : "other";
+    return ifReadable(() => git?.isLeftOut(text(full), type)) ? this.gitIgnoredPaths : undefined;
   }
 
   #isCredential(path: string, stats: Stats | undefined): boolean {
+    if (isInDependency(path, this.#localPackages)) return false;
     return stats?.isDirectory()
       ? isCredentialDirectory(path)
-      : isCredentialFile(path, () => shortText(this.#root + path, stats));
+      : isCredentialFile(path, () => shortContent(this.#root + path, stats));
+  }
+
+  #enter(directory: string, git: IgnoredFiles | undefined): IgnoredFiles | undefined {
+    const full = text(this.#root + directory);
+    if (this.#localPackages.some((name) => directory.endsWith(`/node_modules/${name}`)))
+      return IgnoredFiles.inPackage(full);
+    // A directory that the ignore file asks for is copied whole.
+    const isWanted = this.#wantedCredentials?.some((pattern) => pattern.test(text(directory)));
+    return isWanted && git?.isLeftOut(full, "directory") ? undefined : git?.enter(full);
   }
 
   /**
@@ -155,12 +191,13 @@ export class BuildContext {
     directory: string,
     rules: IgnoreMatcher,
     isSensitive: boolean,
+    git: IgnoredFiles | undefined,
   ): { excludedPaths: string[]; excludesAll: boolean } {
     const excludedPaths: string[] = [];
     let excludesAll = true;
     for (const name of ifReadable(() => namesIn(this.#root + directory)) ?? []) {
       const path = `${directory}/${name}`;
-      const below = this.#excludedBelow(path, rules.child(text(name)), isSensitive);
+      const below = this.#excludedBelow(path, rules.child(text(name)), isSensitive, git);
       for (const one of below ?? [path]) excludedPaths.push(one);
       excludesAll &&= below === undefined;
     }
@@ -168,24 +205,29 @@ export class BuildContext {
   }
 
   /** Returns the topmost excluded paths below `path`, or undefined if `path` itself is excluded. */
-  #excludedBelow(path: string, rules: IgnoreMatcher, isInSensitive: boolean): string[] | undefined {
+  #excludedBelow(
+    path: string,
+    rules: IgnoreMatcher,
+    isInSensitive: boolean,
+    git: IgnoredFiles | undefined,
+  ): string[] | undefined {
     if (rules.ignoresAll) return undefined;
-    const full = this.#root + path;
-    const stats = ifReadable(() => lstatSync(bytesOf(full)));
+    const stats = ifReadable(() => lstatSync(bytesOf(this.#root + path)));
     const isDirectory = stats?.isDirectory();
     if (!isDirectory && rules.isIgnored) return undefined;
-    const hasClusterKeys =
-      !isInSensitive &&
-      ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full))) ===
-        true;
-    const isSensitive = isInSensitive || hasClusterKeys || this.#isUnwantedCredential(path, stats);
+    const reason = isInSensitive ? undefined : this.#reasonToExclude(path, stats, git);
+    const isSensitive = isInSensitive || reason !== undefined;
     const isExplicitlyIncluded = !isDirectory && this.#explicitIncludes.includes(path);
-    if (isSensitive && !isInSensitive && !rules.isIgnored && !isExplicitlyIncluded)
-      (hasClusterKeys ? this.sensitivePaths : this.credentialPaths).push(text(path.slice(1)));
+    if (!rules.isIgnored && !isExplicitlyIncluded) reason?.push(text(path.slice(1)));
     if (!isDirectory) return isSensitive && !isExplicitlyIncluded ? undefined : [];
     if (isSensitive && !this.#explicitIncludes.some((named) => named.startsWith(`${path}/`)))
       return undefined;
-    const { excludedPaths, excludesAll } = this.#scan(path, rules, isSensitive);
+    const { excludedPaths, excludesAll } = this.#scan(
+      path,
+      rules,
+      isSensitive,
+      this.#enter(path, git),
+    );
     // An excluded directory is kept only if some of its content is included.
     return excludesAll && (isSensitive || rules.isIgnored) ? undefined : excludedPaths;
   }

@@ -2,7 +2,7 @@
 import { bytesOf } from "../images/bytes.ts";
 import type { BuildContext } from "./context.ts";
 import { sourcesOf } from "./copy.ts";
-import { isCredentialDirectory } from "./credentials.ts";
+import { isCredentialDirectory, isInDependency } from "./credentials.ts";
 import { type Instruction, parseDockerfile, WHITESPACE } from "./dockerfile.ts";
 import { IgnoreMatcher } from "./patterns.ts";
 
@@ -26,7 +26,7 @@ function copiedBy(context: BuildContext, { name, flags, json, rawArgs }: Instruc
   return patterns
     .flatMap((pattern) => sourcePaths(context, pattern))
     .flatMap((path) =>
-      isInCredentialDirectory(path)
+      !isInDependency(path) && isInCredentialDirectory(path)
         ? [path]
         : [...context.credentialsAt(path, IgnoreMatcher.of(excluded))],
     );

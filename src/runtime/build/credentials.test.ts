@@ -12,7 +12,15 @@ const pem = privateKey.export({ type: "pkcs8", format: "pem" }) as string;
 const long = "x".repeat(40);
 const kubeconfig = "clusters: []\nusers:\n- user:\n    client-key-data: eA==\n";
 
-const credentials: Record<string, string> = {
+const credentials: Record<string, string | Buffer> = {
+  ".env-prod": "",
+  ".env~": "",
+  "env.local": "",
+  "config/master.key": "0123456789abcdef",
+  "certs/both.key": `${publicKey.export({ type: "spki", format: "pem" })}${pem}`,
+  "certs/pkcs8.der": privateKey.export({ type: "pkcs8", format: "der" }),
+  "certs/sec1": privateKey.export({ type: "sec1", format: "der" }),
+  "web/bunfig.toml": '[install]\nregistry = "https://me:hunter2@npm.example.com/"',
   ".env": "",
   "api/.env.local": "",
   "s3.env": "",
@@ -40,7 +48,11 @@ const credentials: Record<string, string> = {
   "ü/.env": "",
 };
 const directories = [".ssh", ".aws", ".kube", ".config/gcloud", ".git", "api/.git"];
-const ordinary: Record<string, string> = {
+const ordinary: Record<string, string | Buffer> = {
+  "jwt-public.key": publicKey.export({ type: "spki", format: "pem" }),
+  "jwt-public-der.key": publicKey.export({ type: "spki", format: "der" }),
+  "urls.yaml": "a: postgres://me:$PASSWORD@db/\nb: redis://:dev@localhost\nc: http://a:80/@b",
+  ".env.sample": "URL=postgres://user:password@db/",
   "package.json": '{"scripts": {"start": "bun ."}}',
   ".env.example": "",
   "example.env": "",
@@ -56,7 +68,7 @@ const ordinary: Record<string, string> = {
 
 let dir: string;
 
-function write(path: string, content: string): void {
+function write(path: string, content: string | Buffer): void {
   mkdirSync(dirname(join(dir, path)), { recursive: true });
   writeFileSync(join(dir, path), content);
 }
@@ -85,7 +97,7 @@ test.each([
 test.each([
   ["!.env", [".env"]],
   ["!**/.env.*", ["api/.env.local"]],
-  ["!certs/*.key\n!/.aws/", [".aws/config", "certs/tls.key"]],
+  ["!certs/*.key\n!/.aws/", [".aws/config", "certs/both.key", "certs/tls.key"]],
   ["!.ssh/config", [".ssh/config"]],
   ["!.env\n.env", []],
   ["*\n!certs\n!deploy/**\n!api/*", []],
@@ -108,8 +120,28 @@ test.each([
     ["deploy/admin.conf", "deploy/config.json", "deploy/db.yaml"],
   ],
   ["COPY .aws/config /", [".aws/config"]],
-  ["COPY --exclude=*.key --exclude=*.p12 certs /", ["certs/both.pem"]],
+  [
+    "COPY --exclude=*.key --exclude=*.p12 certs /",
+    ["certs/both.pem", "certs/pkcs8.der", "certs/sec1"],
+  ],
   ["COPY package.json node_modules /", []],
 ])("the Dockerfile %j is reported to copy the same kinds of credentials", (text, expected) => {
   expect(copiedCredentials(new BuildContext(dir), text).sort()).toEqual(expected.toSorted());
+});
+
+test("a file: dependency is searched like the project's own files, and an etcd snapshot is left out", () => {
+  const dependencies = { "@own/lib": "file:../lib" };
+  write("package.json", JSON.stringify({ scripts: { start: "bun ." }, dependencies }));
+  for (const name of ["package.json", ".env", "local.json", "node_modules/a/.env"])
+    write(`node_modules/@own/lib/${name}`, "{}");
+  write("node_modules/@own/lib/.gitignore", "local.json");
+  const snapshot = Buffer.alloc(4096 + 32);
+  snapshot.writeUInt32LE(0xed0cdaed, 16);
+  write("snapshot.db", snapshot);
+  const { context } = openProject(dir)!;
+  expect(context.credentialPaths.filter((path) => path.includes("node_modules"))).toEqual([
+    "node_modules/@own/lib/.env",
+  ]);
+  expect(context.gitIgnoredPaths).toEqual(["node_modules/@own/lib/local.json"]);
+  expect(context.sensitivePaths).toEqual(["snapshot.db"]);
 });

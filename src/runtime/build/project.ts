@@ -4,12 +4,13 @@ import { existsSync, globSync } from "node:fs";
 import { dirname, join } from "node:path";
 import semver from "semver";
 import { bytesOf, resolveSymlinks, toByteString } from "../images/bytes.ts";
-import { BuildContext } from "./context.ts";
+import { BuildContext, type ProjectFiles } from "./context.ts";
 import { ignoreLines, readBuildFile } from "./patterns.ts";
 import { projectCopies, rootCopies } from "./project-copies.ts";
 
 interface PackageJson {
   version?: unknown;
+  main?: unknown;
   scripts?: Record<string, unknown>;
   dependencies?: Record<string, unknown>;
   devDependencies?: Record<string, unknown>;
@@ -184,6 +185,15 @@ export function whyNoCommand(context: BuildContext): string | undefined {
   return `package.json has no start script, so the image has only these files, and no Bun. To run them, add one such as "start": ${JSON.stringify(script)}`;
 }
 
+function filesOf({ scripts, main, dependencies, devDependencies }: PackageJson): ProjectFiles {
+  return {
+    entryPoints: `${scripts?.start} ${main}`.match(/[\w./-]+\.[cm]?[jt]sx?\b/g) ?? [],
+    localPackages: Object.entries({ ...dependencies, ...devDependencies }).flatMap(
+      ([name, source]) => (/^(file:|link:|\.{0,2}\/)/.test(String(source)) ? name : []),
+    ),
+  };
+}
+
 /**
  * Returns undefined if the package has no start script.
  * @throws Error if package.json is invalid, or the image would lack a dependency
@@ -192,19 +202,25 @@ export function openProject(dir: string): Project | undefined {
   const manifest = readPackageJson(join(dir, "package.json"));
   if (!manifest?.scripts?.start) return undefined;
   const ignored = ignoreLines(dir, undefined).filter((line) => !IGNORES_DEPENDENCIES.test(line));
-  const context = BuildContext.withoutCredentials(dir, [
+  const lines = [
     ...ignored,
     "!node_modules/**",
     ...ignored.filter((line) => APPLIES_TO_DEPENDENCIES.test(line)),
-  ]);
+  ];
+  const context = BuildContext.withoutCredentials(dir, lines, filesOf(manifest));
   for (const from of ["/", ...membersOf(context, manifest)]) checkInstalled(context, from);
   const copies = [...projectCopies(context), ...rootCopies(context)];
-  const lines = ["FROM kubun.dev/bun", "WORKDIR /app", ...copies, 'CMD ["bun", "run", "start"]'];
+  const instructions = [
+    "FROM kubun.dev/bun",
+    "WORKDIR /app",
+    ...copies,
+    'CMD ["bun", "run", "start"]',
+  ];
   const warnings = [
     ...startWarnings(context, manifest),
     ...outputWarnings(context, manifest),
     ...versionWarnings(context, manifest),
     ...linkWarnings(context),
   ];
-  return { context, dockerfile: lines.join("\n"), warnings };
+  return { context, dockerfile: instructions.join("\n"), warnings };
 }
