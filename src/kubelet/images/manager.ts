@@ -5,6 +5,7 @@ import { formatDuration } from "../../api/codec/time.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import {
+  formatReference,
   KEEP_IMAGE_ANNOTATION,
   parseReference,
   repository,
@@ -56,6 +57,7 @@ interface PresentImage extends ResolvedImage {
   size: bigint;
   /** Whether the embedded runtime got it from `kubun image`, and not from a kubelet's pull. */
   isKept: boolean;
+  tags: readonly string[];
 }
 
 export type RecordEvent = (
@@ -212,13 +214,22 @@ export class ImageManager {
   async #inspect(name: string, request: ImageRequest): Promise<PresentImage | undefined> {
     for (const image of this.pullRecords.interruptedPulls()) {
       const found = await this.#status(image, request);
-      if (found && !found.isKept) this.pullRecords.recordInterruptedPull(image, found.ref);
+      if (found && !found.isKept)
+        this.pullRecords.recordInterruptedPull(image, repository(parseReference(image)), found.ref);
     }
     return this.#status(name, request);
   }
 
-  #isPreloaded(name: string, { isKept, ref }: PresentImage): boolean {
-    return isKept && this.pullRecords.isPreloaded(name, repository(parseReference(name)), ref);
+  #isPreloaded(name: string, { isKept, ref, tags }: PresentImage): boolean {
+    const reference = parseReference(name);
+    const records = this.pullRecords;
+    // Other runtimes do not say who added an image, but no pull has given it a tag of this repository.
+    const isUsers =
+      isKept ||
+      (records.wasEverPulled(ref) &&
+        tags.includes(formatReference(reference)) &&
+        !records.wasPulled(name, repository(reference), ref));
+    return isUsers && records.isPreloaded(name, repository(reference));
   }
 
   /** A pull from a registry that does not answer lasts minutes, in which the user may build the image. */
@@ -379,6 +390,6 @@ export class ImageManager {
         ? { username: image.username }
         : { uid: 0 };
     const isKept = image.spec?.annotations[KEEP_IMAGE_ANNOTATION] === "true";
-    return { ref: image.id, user, size: image.size, isKept };
+    return { ref: image.id, user, size: image.size, isKept, tags: image.repoTags };
   }
 }

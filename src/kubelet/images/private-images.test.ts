@@ -23,6 +23,8 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 class Runtime {
   readonly images = new Set<string>();
   readonly pulls: string[] = [];
+  /** Further names of images. */
+  readonly aliases = new Map<string, string>();
   capacity = Number.POSITIVE_INFINITY;
 
   readonly cri = {
@@ -30,7 +32,8 @@ class Runtime {
       imageStatus: async ({ image }: { image: { image: string } }) => {
         const id = [...this.images].find((i) => i === image.image || this.#id(image.image) === i);
         const annotations = { [KEEP_IMAGE_ANNOTATION]: String(id?.includes("loaded")) };
-        return { image: id && { id, size: 1n, username: "", spec: { annotations } } };
+        const repoTags = [...this.aliases.keys()];
+        return { image: id && { id, size: 1n, repoTags, username: "", spec: { annotations } } };
       },
       pullImage: async ({
         image,
@@ -64,7 +67,7 @@ class Runtime {
   } as unknown as Cri;
 
   #id(name: string): string {
-    return `sha256:${name}`;
+    return `sha256:${this.aliases.get(name) ?? name}`;
   }
 }
 
@@ -145,6 +148,31 @@ test("every pod may use public and preloaded images", async () => {
   expect(await start("reg.test/public:1", [secret("b", "wrong")], "Never")).toEqual(["there", []]);
   runtime.images.add("sha256:reg.test/private:imported");
   expect(await start("reg.test/private:imported")).toEqual(["there", []]);
+});
+
+test.each(["loaded", "in-containerd"])(
+  "a built image (%s) stays usable under its name after a pod has pulled it under another",
+  async (kind) => {
+    const built = `docker.io/library/${kind}:1`;
+    const pushed = "reg.test/private:1";
+    runtime.images.add(`sha256:${built}`);
+    runtime.aliases.set(built, built).set(pushed, built);
+    expect(await start(pushed, [secret("a", "right")], "Always")).toEqual([
+      "there",
+      [`${pushed} right`],
+    ]);
+    expect(await start(built, [], "Never")).toEqual(["there", []]);
+  },
+);
+
+test("a private image stays private under a second name whose pull was interrupted", async () => {
+  const image = "reg.test/private:1";
+  const mirrored = "reg.test/mirror/private:1";
+  await start(image, [secret("a", "right")]);
+  runtime.aliases.set(image, image).set(mirrored, image);
+  new PullRecords(root).recordPullIntent(mirrored);
+  for (const name of [image, mirrored, mirrored])
+    expect(await start(name, [], "Never")).toEqual(["ErrImageNeverPull", []]);
 });
 
 test("a pull is remembered after a restart, even if its record is corrupt or missing", async () => {

@@ -120,9 +120,10 @@ export class PullRecords {
   }
 
   /** Records that an image may have been pulled, with unknown credentials. */
-  recordInterruptedPull(image: string, ref: string): void {
+  recordInterruptedPull(image: string, repository: string, ref: string): void {
     if (this.#record(ref) === undefined)
       write(this.#pulledDir, ref, { ...emptyRecord(ref), lastUpdatedTime: timestamp(Date.now()) });
+    else this.#grant(repository, ref, {});
     if (!this.#running.has(image)) remove(this.#pullingDir, fileName(image));
   }
 
@@ -176,11 +177,11 @@ export class PullRecords {
   }
 
   /**
-   * Whether every pod may use an image that the user has added to the node. A pull in progress does
-   * not matter, because the runtime knows that the image is not its result.
+   * Whether every pod may use an image that the user has added to the node. Pulls do not matter,
+   * as from a registry to which it was pushed, because the image was not their result.
    */
-  isPreloaded(image: string, repository: string, ref: string): boolean {
-    return this.#record(ref) === undefined && isExempt(this.#settings, image, repository);
+  isPreloaded(image: string, repository: string): boolean {
+    return isExempt(this.#settings, image, repository);
   }
 
   /** Whether an image was pulled from any repository. */
