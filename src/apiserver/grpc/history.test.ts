@@ -153,6 +153,45 @@ test("a user sees the history of what RBAC lets them read, and no more", async (
   });
 });
 
+test("old values are for those who may read the namespace's Secrets, and others see which fields changed", async () => {
+  const rbac = "/apis/rbac.authorization.k8s.io/v1";
+  const grant = async (user: string, scope: string, resource: string, resourceNames?: string[]) => {
+    const metadata = { name: `${user}-${resource}` };
+    const rules = [
+      { apiGroups: [""], resources: [resource], verbs: ["get", "list"], resourceNames },
+    ];
+    await s.call("POST", `${rbac}/clusterroles`, { metadata, rules });
+    await s.call("POST", `${rbac}/${scope ? `namespaces/${scope}/role` : "clusterrole"}bindings`, {
+      metadata,
+      roleRef: { kind: "ClusterRole", ...metadata },
+      subjects: [{ kind: "User", name: user }],
+    });
+  };
+  await s.call("POST", MAPS, { metadata: { name: "login" }, data: { password: "hunter2" } });
+  await s.call("PATCH", `${MAPS}/login`, { data: { password: "hunter3" } }, MERGE);
+  await s.call("DELETE", `${MAPS}/login`);
+  for (const [user, scope, names, seesValues] of [
+    ["editor", "default", undefined, true],
+    ["auditor", "", undefined, true],
+    ["neighbour", "kube-public", undefined, false],
+    ["owner-of-one", "default", ["login"], false],
+  ] as const) {
+    await grant(user, "", "configmaps");
+    await grant(user, scope, "secrets", names && [...names]);
+    using services = await connectServices({ kubeconfig: await s.kubeconfigFor(user) });
+    for (const request of [of("configmap", "login"), { withObjects: true }]) {
+      const all = (await services.history.listChanges(request)).changes;
+      const changes = all.filter(({ name }) => name === "login");
+      expect(changes.map(({ fields }) => fields)).toEqual([[], ["data.password"], []]);
+      for (const { before, after, problem, user: author } of changes) {
+        expect([user, (before + after).includes("hunter")]).toEqual([user, seesValues]);
+        expect(problem).toMatch(seesValues ? /^$/ : /may read Secrets in the namespace default/);
+        expect(author).toBe("kubernetes-admin");
+      }
+    }
+  }
+});
+
 test("a Secret's values are hidden unless asked for, and so are its annotations", async () => {
   const secret = (value: string) => ({
     metadata: {

@@ -141,21 +141,32 @@ export function historyService(
       throw invalidArgument("the continue token is not valid");
     if (showSecrets) await authorizeSecretValues(rest, context);
     const access = new HistoryAccess({
-      authorize: (target) =>
-        rest.authorize(context, "GET", pathOf(target)).catch((error: unknown) => {
+      authorize: (read) =>
+        rest.authorize(context, "GET", pathOf(read)).catch((error: unknown) => {
           // A list of all resources leaves out those that the caller cannot read.
           const isLeftOut = error instanceof ProxyRefusal && !request.resource;
-          throw isLeftOut ? forbidden(target, "", error.message) : error;
+          throw isLeftOut ? forbidden(read, "", error.message) : error;
         }),
-      versionOf: (target) => kindOf(resources, target)?.version ?? "v1",
+      versionOf: (object) => kindOf(resources, object)?.version ?? "v1",
       createRevision: (path) => source.createRevision(path),
     });
-    const filter = await selectorOf(access, targetOf(resources, request));
+    const target = targetOf(resources, request);
+    const filter = await selectorOf(access, target);
+    const allowsValues: Query["allowsValues"] = (object, change) =>
+      access.areValuesVisible({ ...object, name: target.name }, change);
     // `kubun history` makes such tokens itself, to read the oldest changes first.
     const beforeRevision = Number(request.continue || Number.POSITIVE_INFINITY);
     return findChanges(
       source,
-      { filter, since: Number(request.since), beforeRevision, limit, withObjects, showSecrets },
+      {
+        filter,
+        allowsValues,
+        since: Number(request.since),
+        beforeRevision,
+        limit,
+        withObjects,
+        showSecrets,
+      },
       signal,
     );
   };

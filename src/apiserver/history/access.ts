@@ -46,6 +46,7 @@ export class HistoryAccess {
   readonly #options: AccessOptions;
   readonly #grants = new Map<string, Promise<Grant | undefined>>();
   readonly #firstRevisions = new Map<string, Promise<number>>();
+  readonly #firstValues = new Map<string, Promise<number>>();
 
   constructor(options: AccessOptions) {
     this.#options = options;
@@ -69,6 +70,23 @@ export class HistoryAccess {
       revision >=
       (await memoized(this.#firstRevisions, target, () => this.#firstRevision(target, path)))
     );
+  }
+
+  /**
+   * An old value may be a password that has since moved to a Secret, so it is for those who may read
+   * the Secrets beside it. Call this only for a visible change.
+   */
+  async areValuesVisible(target: ObjectName, { revision }: ChangeMetadata): Promise<boolean> {
+    return revision >= (await memoized(this.#firstValues, target, () => this.#firstValue(target)));
+  }
+
+  async #firstValue(target: ObjectName): Promise<number> {
+    const { namespace } = target;
+    const grant = (await this.getGrant(target))!;
+    const secrets = { group: "", version: "v1", resource: "secrets" };
+    if (await grant.covers(secrets)) return 0;
+    if (!namespace || !(await grant.covers({ ...secrets, namespace }))) return NEVER;
+    return (await this.#options.createRevision(`namespaces/${namespace}`)) ?? NEVER;
   }
 
   async #firstRevision(target: ObjectName, path: string): Promise<number> {

@@ -37,6 +37,8 @@ export interface Query {
   /** The page size. Zero means the maximum. */
   limit: number;
   withObjects: boolean;
+  /** Whether the caller may see the objects of a change that has passed `filter`. */
+  allowsValues(object: ObjectName, change: ChangeMetadata): boolean | Promise<boolean>;
   showSecrets: boolean;
 }
 
@@ -112,6 +114,9 @@ async function describe(
     isCoreResource(object, "secrets") && !showSecrets ? hideSecretValues(sides) : sides;
   return { ...change, before: old && objectJson(old), after: next && objectJson(next) };
 }
+
+const withheldValues = ({ namespace }: ObjectName): string =>
+  `the values are shown only to users who may read Secrets in ${namespace ? `the namespace ${namespace}` : "all namespaces"}`;
 
 /** Remembers the last value, because one change's old object is the new one of the change before. */
 function decoderOf(source: HistorySource): HistorySource["decode"] {
@@ -212,8 +217,15 @@ async function findPage(
       if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision)
         return { ...page, next: head.revision + 1 };
       const values = block.values(i);
-      const change = await describe(decode, head, object, values, query);
+      // Secrets have their own, stricter rule.
+      const isWithheld =
+        query.withObjects &&
+        !isCoreResource(object, "secrets") &&
+        !(await query.allowsValues(object, head));
+      const shown = isWithheld ? { ...query, withObjects: false } : query;
+      const change = await describe(decode, head, object, values, shown);
       if (!change) continue;
+      if (isWithheld) change.problem ??= withheldValues(object);
       page.changes.push(change);
       const deleted =
         change.type === "deleted" ? await metadataOf(source, head.path, values.before) : undefined;

@@ -71,6 +71,7 @@ const all = (recorder: HistoryRecorder): Promise<Page> =>
     beforeRevision: Number.POSITIVE_INFINITY,
     limit: 0,
     withObjects: false,
+    allowsValues: () => true,
     showSecrets: false,
   });
 const names = ({ changes }: Page): string[] =>

@@ -39,7 +39,7 @@ export function changesAsTable(changes: readonly Change[]): string {
       namespace,
       `${resource}/${name}`,
       userOf(change),
-      problem || fieldList,
+      fieldList || problem,
     ];
   });
   return `${formatColumns([tableColumns.history, ...rows])}\n`;
@@ -62,7 +62,9 @@ export async function* changesAsDiffs(
     const [old, next] = excerpts(parse(before), parse(after));
     const lines = hunks(diffLines(yaml(old), yaml(next)));
     const body = problem
-      ? [singleLine(problem)]
+      ? [...change.fields.map((field) => `changed: ${field}`), problem].map((line) =>
+          singleLine(line),
+        )
       : lines.map((line) => (line ? paint(line.mark, `${line.mark} ${line.text}`) : "  ..."));
     yield unescapedOutput(`${separator}${[paint("heading", heading), ...body].join("\n")}\n`);
     separator = "\n";
