@@ -38,8 +38,6 @@ export class Audit {
   readonly #options: AuditOptions;
   readonly #file: LogFile | undefined;
   readonly #webhook: AuditWebhook | undefined;
-  /** Whether the webhook accepted each request's RequestReceived event. */
-  readonly #deliveries = new WeakMap<AuditRecord, Promise<boolean>>();
   readonly #metrics = new MetricSet();
   readonly #events = this.#metrics.counter(
     "apiserver_audit_event_total",
@@ -83,12 +81,13 @@ export class Audit {
   }
 
   /**
-   * In strict mode, resolves once the webhook has the RequestReceived event, and rejects if
-   * delivery fails.
+   * In the blocking modes, resolves once the RequestReceived event is sent. In strict mode, it
+   * rejects if that fails.
    */
   waitForDelivery(record: AuditRecord): Promise<void> | undefined {
-    return this.#deliveries.get(record)?.then((isDelivered) => {
-      if (!isDelivered) throw this.#rejectRequest();
+    return record.delivery?.then((isDelivered) => {
+      if (!isDelivered && this.#options.webhook?.mode === "blocking-strict")
+        throw this.#rejectRequest();
     });
   }
 
@@ -103,13 +102,19 @@ export class Audit {
 
   #write(event: Event, record: AuditRecord): boolean {
     this.#events.inc();
-    const { webhook: maxSize } = this.#options.maxEventSize ?? {};
-    const payload = this.#webhook && truncated(event, maxSize);
-    if (payload && this.#options.webhook?.strict && event.fields.stage === "RequestReceived")
-      this.#deliveries.set(record, this.#webhook!.deliver(payload.trimEnd()));
-    else if (payload) this.#webhook?.enqueue(payload.trimEnd());
-    else if (this.#webhook) this.#errors.inc(1, webhookLabels);
+    if (this.#webhook) this.#send(this.#webhook, event, record);
     return !this.#options.path || this.#writeLine(event);
+  }
+
+  #send(webhook: AuditWebhook, event: Event, record: AuditRecord): void {
+    const { maxEventSize, webhook: { mode = "batch" } = {} } = this.#options;
+    const payload = truncated(event, maxEventSize?.webhook)?.trimEnd();
+    if (!payload) this.#errors.inc(1, webhookLabels);
+    else if (mode === "batch") webhook.enqueue(payload);
+    else {
+      const deliver = (): Promise<boolean> => webhook.deliver(payload);
+      record.delivery = record.delivery?.then(deliver) ?? deliver();
+    }
   }
 
   #writeLine(event: Event): boolean {

@@ -53,6 +53,8 @@ function withoutManagedFields(json: string): string {
 }
 
 export class AuditRecord implements AuditContext {
+  /** For a blocking webhook: whether it has accepted the latest event. The response waits for it. */
+  delivery: Promise<boolean> | undefined;
   readonly #requestInfo: AuditRequestInfo;
   readonly #config: AuditConfig;
   readonly #write: (event: Event) => boolean;

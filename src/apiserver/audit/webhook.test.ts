@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { startApiServer } from "../../testing/api-server.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { defaultGates } from "../../testing/default-version.ts";
@@ -82,53 +83,61 @@ test("events that the webhook rejects are counted as lost", async () => {
   expect(lost).toBe(3);
 });
 
-test("in strict mode, a request waits for the webhook and fails with it", async () => {
-  const delivered: string[] = [];
-  let isUp = true;
-  const client = {
-    async send(body: string) {
-      if (!isUp) throw new Error("down");
-      delivered.push(
-        ...(JSON.parse(body) as { items: { stage: string }[] }).items.map(({ stage }) => stage),
-      );
-      return "";
-    },
-  };
-  const policy = parsePolicy(
-    "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [create]}]}",
-    () => {},
-    defaultGates,
-  );
-  const file = {
-    path: "",
-    format: "json",
-    maxSize: 0,
-    maxAge: 0,
-    maxBackups: 0,
-    compress: false,
-    strict: false,
-  } as const;
-  const webhook = {
-    client,
-    bufferSize: 100,
-    batchSize: 1,
-    batchBytes: 1e6,
-    maxBatchWait: 60_000,
-    strict: true,
-  };
-  await using s = await startApiServer({ audit: { ...file, policy, webhook } });
-  const make = (name: string) =>
-    s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name } });
-  expect((await make("told")).code).toBe(201);
-  expect(delivered[0]).toBe("RequestReceived");
-  isUp = false;
-  expect(await make("untold")).toMatchObject({
-    code: 500,
-    body: { message: expect.stringContaining("failed to store audit event") },
-  });
-  isUp = true;
-  expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/untold")).code).toBe(404);
-});
+test.each([
+  ["blocking", 201, 200],
+  ["blocking-strict", 500, 404],
+] as const)(
+  "in the mode %s, a response waits for the webhook, and is %d while it is down",
+  async (mode, code, laterCode) => {
+    const delivered: string[] = [];
+    let isUp = true;
+    const client = {
+      async send(body: string) {
+        await delay(20);
+        if (!isUp) throw new Error("down");
+        delivered.push(
+          ...(JSON.parse(body) as { items: { stage: string }[] }).items.map(({ stage }) => stage),
+        );
+        return "";
+      },
+    };
+    const policy = parsePolicy(
+      "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [create]}]}",
+      () => {},
+      defaultGates,
+    );
+    const file = {
+      path: "",
+      format: "json",
+      maxSize: 0,
+      maxAge: 0,
+      maxBackups: 0,
+      compress: false,
+      strict: false,
+    } as const;
+    const webhook = {
+      client,
+      bufferSize: 100,
+      batchSize: 1,
+      batchBytes: 1e6,
+      maxBatchWait: 60_000,
+      mode,
+    };
+    await using s = await startApiServer({ audit: { ...file, policy, webhook } });
+    const make = (name: string) =>
+      s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name } });
+    expect((await make("told")).code).toBe(201);
+    expect(delivered.slice(-2)).toEqual(["RequestReceived", "ResponseComplete"]);
+    isUp = false;
+    const untold = await make("untold");
+    expect(untold.code).toBe(code);
+    if (code === 500) expect(untold.body.message).toContain("failed to store audit event");
+    isUp = true;
+    expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/untold")).code).toBe(
+      laterCode,
+    );
+  },
+);
 
 test("a slow webhook gets several batches at once before any event is dropped", async () => {
   const response = Promise.withResolvers<string>();

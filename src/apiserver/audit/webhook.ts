@@ -17,8 +17,11 @@ export interface AuditWebhookOptions {
   readonly batchBytes: number;
   /** Milliseconds after which a partial batch is sent. */
   readonly maxBatchWait: number;
-  /** Blocks each request until its first event is delivered, and rejects it if that fails. */
-  readonly strict?: boolean;
+  /**
+   * In the blocking modes, a request waits until each of its events is delivered. A strict one is
+   * rejected if its first event cannot be. Default: batch.
+   */
+  readonly mode?: "batch" | "blocking" | "blocking-strict";
 }
 
 export class AuditWebhook {
@@ -29,6 +32,7 @@ export class AuditWebhook {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
   readonly #extraSenders = new Set<Promise<void>>();
+  readonly #deliveries = new Set<Promise<boolean>>();
 
   /** @param onDropped called with the number of dropped events */
   constructor(options: AuditWebhookOptions, onDropped: (events: number) => void) {
@@ -65,7 +69,9 @@ export class AuditWebhook {
 
   /** Sends an event without buffering. Resolves with whether the webhook accepted it. */
   deliver(event: string): Promise<boolean> {
-    return this.#send([event]);
+    const sent = this.#send([event]).finally(() => this.#deliveries.delete(sent));
+    this.#deliveries.add(sent);
+    return sent;
   }
 
   /** Resolves when all buffered events are sent or dropped. */
@@ -74,7 +80,7 @@ export class AuditWebhook {
     this.#timer = undefined;
     this.#sending = this.#sending.then(() => this.#sendAll());
     await this.#sending;
-    await Promise.all(this.#extraSenders);
+    await Promise.all([...this.#extraSenders, ...this.#deliveries]);
   }
 
   async #sendAll(): Promise<void> {

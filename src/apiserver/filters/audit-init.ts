@@ -18,4 +18,5 @@ export const withAuditInit: Filter = async (c, next) => {
   if (longRunning || audit.isUnauthenticated) audit.emitStage("ResponseStarted");
   if (longRunning) incoming.whenDone(() => audit.emitStage("ResponseComplete"));
   else audit.emitStage("ResponseComplete");
+  if (audit.delivery) await audit.delivery;
 };

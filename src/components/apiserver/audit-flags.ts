@@ -68,7 +68,7 @@ export const auditFlags = {
   "audit-webhook-mode": choice(
     ["batch", "blocking", "blocking-strict"],
     "batch",
-    "audit webhook mode: batch buffers events, blocking sends each at once, blocking-strict also waits and rejects the request if sending fails",
+    "audit webhook mode: batch buffers events, blocking makes each request wait for its events, and blocking-strict also rejects it if sending fails",
   ),
   "audit-webhook-batch-buffer-size": integer(
     "N",
@@ -203,11 +203,11 @@ async function webhookOptions(
   return {
     client: throttled(client, o),
     bufferSize: o["audit-webhook-batch-buffer-size"],
-    batchSize: o["audit-webhook-mode"] === "batch" ? o["audit-webhook-batch-max-size"] : 1,
+    batchSize: o["audit-webhook-batch-max-size"],
     batchBytes: o["audit-webhook-truncate-enabled"]
       ? o["audit-webhook-truncate-max-batch-size"]
       : Number.POSITIVE_INFINITY,
     maxBatchWait: o["audit-webhook-batch-max-wait"],
-    strict: o["audit-webhook-mode"] === "blocking-strict",
+    mode: o["audit-webhook-mode"],
   };
 }
