@@ -1,9 +1,12 @@
 // Creates a client from a URL and a token, with Web APIs alone.
+import { roundIntegers } from "../api/codec/exact.ts";
+import { apiVersion, type KubeObject } from "../api/object.ts";
 import { checkArgument, checkOptions, type OptionRules } from "./check-arguments.ts";
 import { Client } from "./client.ts";
 import { GrpcWebTransport } from "./grpc-web.ts";
 import { type SendRequest, statusErrorOf } from "./model/requests.ts";
 import { CALLER_AUTHORIZATION } from "./pod-access.ts";
+import { builtinCollections } from "./resources.ts";
 import { printWarning, reportWarnings } from "./server-warnings.ts";
 
 /** The options of `connect`. */
@@ -56,6 +59,17 @@ function senderFor(
 }
 
 /**
+ * Keeps a custom resource's integers exact. The int64 fields of built-in kinds are numbers, and the
+ * schemas that tell them from raw JSON are too large for a page.
+ */
+function convertBigInts(object: unknown): unknown {
+  const isBuiltin = builtinCollections().some(
+    (each) => apiVersion(each) === (object as KubeObject).apiVersion,
+  );
+  return isBuiltin ? roundIntegers(object) : object;
+}
+
+/**
  * Returns a client that calls a kubun cluster over gRPC-Web, from a browser, an edge worker, Deno,
  * Bun or Node.js. No connection is opened until the first request. With a kubeconfig, or for a
  * cluster other than kubun, use `Client.connect`.
@@ -81,6 +95,7 @@ export function connect(options: WebConnectOptions): Client {
     send,
     signal: closed.signal,
     fieldManager: name,
+    convertBigInts,
   });
   const client = new Client(transport, name, namespace, () => closed.abort());
   client.podAccess = transport;

@@ -17,8 +17,8 @@ export interface ConnectOptions extends KubeconfigOptions {
   /** The namespace of calls that name none, in place of the context's. */
   namespace?: string;
   /**
-   * Returns an integer beyond 2^53 in a custom resource or in raw JSON as a `bigint`, instead of
-   * the nearest number.
+   * An integer beyond 2^53 in a custom resource or in raw JSON is returned as a `bigint`. With
+   * false, it is the nearest number.
    */
   bigInts?: boolean;
   /** The default is "rest", which every cluster serves. Only kubun serves "grpc-web". */
@@ -55,7 +55,7 @@ export async function openConnection(
   userAgent: string,
   options: ConnectOptions,
 ): Promise<Connection> {
-  const { bigInts, protocol = "rest" } = options;
+  const { bigInts = true, protocol = "rest" } = options;
   if (protocol !== "rest" && protocol !== "grpc-web")
     throw new TypeError(
       `Client.connect: protocol must be "rest" or "grpc-web": got ${JSON.stringify(protocol)}`,

@@ -76,6 +76,10 @@ export function builtin<N extends keyof Kinds>(name: N): Collection<Kinds[N]> {
   return { group, version, resource: plural, kind, namespaced };
 }
 
+/** @internal */
+export const builtinCollections = (): Collection[] =>
+  Array.from(byName.keys(), (name) => builtin(name as keyof Kinds));
+
 export const pods = builtin("v1/Pod");
 export const services = builtin("v1/Service");
 export const endpoints = builtin("v1/Endpoints");
