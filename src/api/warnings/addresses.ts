@@ -12,6 +12,7 @@ import {
   parseNetwork,
   unmapIPv4,
 } from "../rules/ip.ts";
+import { isCIDR } from "../validation/addresses.ts";
 
 const SOON_INVALID = "will be considered invalid in a future Kubernetes release";
 
@@ -42,7 +43,8 @@ const isV6 = (family: Family) => family === "IPv6";
 
 export function cidrWarnings(field: string, text: string): string[] {
   const address = parseAddress(text.split("/")[0] ?? "");
-  if (!address) return [];
+  // A Service's source ranges may be padded with spaces.
+  if (!address || !isCIDR(text)) return [];
   const network = parseNetwork(text);
   const [value, canonical] = [JSON.stringify(text), JSON.stringify(formatNetwork(network))];
   const found: string[] = [];
