@@ -1,7 +1,8 @@
 // Mounts and unmounts file systems.
 
-import { closeSync, openSync, readFileSync, readlinkSync } from "node:fs";
+import { close, closeSync, existsSync, openSync, readFileSync, readlinkSync } from "node:fs";
 import { resolve } from "node:path";
+import { promisify } from "node:util";
 import { checkSyscall, cstring, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { O_PATH } from "../files.ts";
 import { runSync } from "../process.ts";
@@ -170,6 +171,28 @@ export function detachMount(target: string | Buffer): boolean {
   const e = errno();
   if (e === Errno.EINVAL || e === Errno.ENOENT) return false;
   throw new SystemError(`umount ${target}`, e);
+}
+
+let lastRelease: Promise<unknown> = Promise.resolve();
+
+/**
+ * Like `detachMount`, for a writable overlay, whose last unmount syncs the whole file system below
+ * it. A descriptor keeps the mount alive, so that this happens on the thread that closes it.
+ */
+export async function detachOverlay(target: string): Promise<void> {
+  if (!existsSync(target)) return;
+  const fd = openSync(target, O_PATH);
+  let wasMounted = false;
+  try {
+    wasMounted = detachMount(target);
+  } finally {
+    if (!wasMounted) closeSync(fd);
+  }
+  if (!wasMounted) return;
+  // One at a time, so that a slow disk cannot occupy the whole thread pool.
+  const release = lastRelease.then(() => promisify(close)(fd));
+  lastRelease = release.catch(() => undefined);
+  await release;
 }
 
 /** The mount points at or below a path, oldest first, in Latin-1. */

@@ -590,7 +590,7 @@ export class Containers {
     groups.release(record.id);
     await this.#options.oci.delete(record.id);
     removeExposedRoot(record.id);
-    unmountRootfs(this.dir(record));
+    await unmountRootfs(this.dir(record));
     unmountImages(this.dir(record));
     unmapMounts(this.dir(record));
   }
@@ -620,7 +620,7 @@ export class Containers {
     await this.#options.oci.delete(id);
     await removeNamespaceGroup(this.#options, id);
     removeExposedRoot(id);
-    unmountRootfs(dir);
+    await unmountRootfs(dir);
     unmountImages(dir);
     unmapMounts(dir);
     this.#exits.forget(id);

@@ -1,7 +1,7 @@
 // A container's root file system: an overlay of the image's layers and a writable layer.
 import { chownSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
+import { detachMount, detachOverlay, mountOverlay } from "../../platform/linux/mount.ts";
 import { mountIdMapped } from "../../platform/linux/user-namespace.ts";
 
 export const rootfsOf = (dir: string): string => join(dir, "rootfs");
@@ -44,6 +44,4 @@ export function mountRootfs(
   return rootfs;
 }
 
-export function unmountRootfs(dir: string): void {
-  detachMount(rootfsOf(dir));
-}
+export const unmountRootfs = (dir: string): Promise<void> => detachOverlay(rootfsOf(dir));
