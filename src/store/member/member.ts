@@ -1,5 +1,6 @@
 // One member of an etcd cluster, like upstream's EtcdServer. It connects the state machine, the
 // WAL, Raft and the peers, and runs lease expiry, pruning and snapshots.
+
 import { withDefaults } from "../../api/options/settings.ts";
 import type { StoreMember } from "../../client/etcd/store-client.ts";
 import { type Logger, logger } from "../../platform/log.ts";
@@ -37,6 +38,7 @@ import type { MemberOptions, ResolvedMemberOptions } from "./options.ts";
 import { clearOrphanedAlarms } from "./orphaned-alarms.ts";
 import { Quota } from "./quota.ts";
 import { Removal } from "./removal.ts";
+import { mayUseReserve } from "./reserve.ts";
 import { storeOptions } from "./settings.ts";
 import { memberStatuses } from "./status.ts";
 import { VersionMonitor } from "./version-monitor.ts";
@@ -260,6 +262,8 @@ export class Member implements ConsensusHost {
     }
     if (this.#quota.isRequestTooLarge(data.length - ENVELOPE_SIZE))
       return callbacks.reject(new Refused("request-too-large"));
+    if (!mayUseReserve(command, this.#wal.reserveLeftAfter(data.length), this.state.mvcc))
+      return callbacks.reject(new Refused("no-space"));
     this.#consensus.submit(command, data, callbacks);
   }
 

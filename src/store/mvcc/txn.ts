@@ -204,3 +204,10 @@ function difference(c: Compare, kv: Version): number {
   if (c.target === "lease") return kv.lease === c.value ? 0 : kv.lease > c.value ? 1 : -1;
   return kv[c.target] - c.value;
 }
+
+/** The puts of both branches, at any depth. */
+export const putsOf = (txn: TxnRequest): Extract<Op, { type: "put" }>[] =>
+  [...txn.success, ...txn.failure].flatMap((op) => {
+    if (op.type === "txn") return putsOf(op);
+    return op.type === "put" ? [op] : [];
+  });

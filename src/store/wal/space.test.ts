@@ -156,12 +156,12 @@ async function openWithSpare(): Promise<Wal> {
   return wal;
 }
 
-test("the next segment is prepared once more than a quarter of this one is used", async () => {
+test("the next segment is allocated with the first write, and filled once a quarter of this one is used", async () => {
   const { wal } = open(dir, { segmentBytes: MIB });
   await grow(wal, MIB / 4 - EMPTY);
-  expect(hasSpare()).toBe(false);
+  expect([hasSpare(), disk.openFiles.includes("spare.tmp")]).toEqual([true, false]);
   await wal.append([], hardState);
-  expect(hasSpare()).toBe(true);
+  expect(disk.openFiles).toContain("spare.tmp");
   wal.close();
   await wal.idle();
   expect([hasSpare(), disk.openFiles]).toEqual([false, []]);
@@ -190,14 +190,27 @@ test("a prepared segment needs no further space, so the log rotates on a full di
   expect(storedIndexes(dir)).toEqual([1, 2]);
 });
 
-test("the prepared segment is given up only for a write that does not fit otherwise", async () => {
-  const wal = await openWithSpare();
-  disk.freeBytes = 2 * KIB;
-  disk.beforeCall = (call) => {
-    if (call === "remove spare.tmp") disk.freeBytes += MIB;
-  };
+test("on a full disk the log continues in its reserve, which no other program can take meanwhile", async () => {
+  const { wal } = open(dir, { segmentBytes: MIB });
   await grow(wal, KIB);
-  expect(hasSpare()).toBe(true);
-  await grow(wal, 4 * KIB);
-  expect([hasSpare(), wal.lastIndex]).toEqual([false, 3]);
+  disk.freeBytes = 0;
+  await grow(wal, 200 * KIB);
+  expect(wal.reserveLeftAfter(0)).toBe(1);
+  await grow(wal, MIB / 4 - EMPTY);
+  expect([sizes().at(-1), wal.reserveLeftAfter(MIB / 4)]).toEqual([MIB, 1 / 2]);
+  expect(wal.reserveLeftAfter(MIB)).toBe(0);
+  disk.freeBytes = MIB;
+  expect([wal.reserveLeftAfter(MIB), hasSpare()]).toEqual([1, true]);
+  wal.close();
+  expect(storedIndexes(dir)).toEqual([1, 2, 3]);
+});
+
+test("a segment that is taken while it is being filled keeps what is written to it", async () => {
+  const { wal } = open(dir, { segmentBytes: 4 * MIB });
+  await grow(wal, 2 * MIB);
+  disk.freeBytes = 0;
+  await grow(wal, 3 * MIB);
+  await wal.idle();
+  wal.close();
+  expect(storedIndexes(dir)).toEqual([1, 2]);
 });

@@ -1,5 +1,6 @@
-// Preallocates the next segment and fills it with zeros, like etcd's filePipeline. An fdatasync of
-// overwritten blocks is faster than one of blocks that were preallocated but never written.
+// The next segment, allocated in advance. It is the store's reserve: the log continues in it when the
+// disk is full, and no other program can take its blocks. Like etcd's filePipeline, it is also filled
+// with zeros, because an fdatasync of overwritten blocks is faster than one of unwritten blocks.
 import { closeSync, openSync, rmSync, statfsSync, write } from "node:fs";
 import { join } from "node:path";
 import { fdatasync } from "../../platform/durable.ts";
@@ -8,19 +9,21 @@ import { preallocate } from "./files.ts";
 
 /** The size of each zero-filling write. Larger writes would delay WAL appends. */
 const WRITE_BYTES = 512 * 1024;
-/** No spare is created unless the disk has space for this many segments. */
+/** The first spare is not created unless the disk has space for this many segments. */
 const MIN_FREE_SEGMENTS = 4;
+
+function logFailure(error: unknown): void {
+  logger("etcd").info("Failed to preallocate the next WAL segment", { error: String(error) }, 2);
+}
 
 export class SpareSegment {
   readonly #dir: string;
   readonly #bytes: number;
-  /** The spare segment, which may still be filling. */
   #path: string | undefined;
-  #ready = false;
-  /** Set after a failure or a lack of space. There is no retry before the next take(). */
-  #suspended = false;
-  /** A discarded file stays open until its current write ends, so there can be several. */
-  readonly #fills = new Set<Promise<void>>();
+  #hasExisted = false;
+  /** Set once the filling of this file has begun. */
+  #fill: AbortController | undefined;
+  #filling: Promise<void> | undefined;
 
   /** @param bytes the segment size */
   constructor(dir: string, bytes: number) {
@@ -28,75 +31,78 @@ export class SpareSegment {
     this.#bytes = bytes;
   }
 
-  /** Starts filling a file in the background, unless there is one or the disk is nearly full. */
-  prepare(): void {
-    if (this.#path !== undefined || this.#suspended) return;
+  get exists(): boolean {
+    return this.#path !== undefined;
+  }
+
+  /** Whether the log has taken the file, and the disk has had no space for another. */
+  get isUsedUp(): boolean {
+    return this.#hasExisted && !this.exists;
+  }
+
+  /** Creates the file, unless there is one or the disk has no space for it. */
+  allocate(): void {
+    if (this.exists) return;
     // The name is unique, because an abandoned file may be removed after the log was reopened.
     const path = join(this.#dir, `${crypto.randomUUID()}.spare.tmp`);
-    this.#path = path;
-    const fill = this.#fill(path).then(
-      (isComplete) => {
-        if (isComplete) this.#ready = true;
-        else this.#remove(path);
-      },
-      (error) => {
-        logger("etcd").info(
-          "Failed to preallocate the next WAL segment",
-          { error: String(error) },
-          2,
-        );
-        this.#remove(path);
-      },
-    );
-    this.#fills.add(fill);
-    void fill.finally(() => this.#fills.delete(fill));
+    try {
+      const { bavail, bsize } = statfsSync(this.#dir);
+      if (bavail * bsize < (this.#hasExisted ? 1 : MIN_FREE_SEGMENTS) * this.#bytes) return;
+      const fd = openSync(path, "wx", 0o600);
+      if (preallocate(fd, 0, this.#bytes)) this.#path = path;
+      closeSync(fd);
+    } catch (error) {
+      logFailure(error);
+    }
+    this.#fill = undefined;
+    if (this.exists) this.#hasExisted = true;
+    else rmSync(path, { force: true });
   }
 
-  /** Resolves when no file is open. */
+  /** Starts filling the file in the background, unless that has begun. */
+  fill(): void {
+    if (this.#path === undefined || this.#fill || this.#filling) return;
+    this.#fill = new AbortController();
+    this.#filling = this.#writeZeros(this.#path, this.#fill.signal)
+      .catch(logFailure)
+      .finally(() => {
+        this.#filling = undefined;
+      });
+  }
+
+  /** Resolves when the file is not open. */
   async idle(): Promise<void> {
-    await Promise.allSettled(this.#fills);
+    await this.#filling;
   }
 
-  /** Returns the path of the finished file, if any. The caller then owns it. */
+  /** Ends the filling early, so that `take` succeeds. The rest of the file reads as zeros too. */
+  stopFilling(): Promise<void> {
+    this.#fill?.abort();
+    return this.idle();
+  }
+
+  /** Returns the path of the file, unless it is being filled. The caller then owns it. */
   take(): string | undefined {
-    this.#suspended = false;
-    if (!this.#ready) return undefined;
+    if (this.#filling) return undefined;
     const path = this.#path;
-    this.#ready = false;
     this.#path = undefined;
     return path;
   }
 
-  /** Deletes the file, and returns whether there was one. */
-  discard(): boolean {
-    const path = this.#path;
-    if (path === undefined) return false;
-    this.#remove(path);
-    return true;
-  }
-
-  #remove(path: string): void {
-    this.#suspended = true;
-    rmSync(path, { force: true });
-    if (this.#path !== path) return;
+  discard(): void {
+    this.#fill?.abort();
+    if (this.#path !== undefined) rmSync(this.#path, { force: true });
     this.#path = undefined;
-    this.#ready = false;
   }
 
-  /** Returns false if there is no space, or the file was discarded. */
-  async #fill(path: string): Promise<boolean> {
-    const { bavail, bsize } = statfsSync(this.#dir);
-    if (bavail * bsize < MIN_FREE_SEGMENTS * this.#bytes) return false;
-    const fd = openSync(path, "wx", 0o600);
+  async #writeZeros(path: string, signal: AbortSignal): Promise<void> {
+    const fd = openSync(path, "r+");
     try {
-      if (!preallocate(fd, 0, this.#bytes)) return false;
       const zeros = new Uint8Array(Math.min(WRITE_BYTES, this.#bytes));
-      for (let at = 0; at < this.#bytes;) {
+      for (let at = 0; at < this.#bytes && !signal.aborted;) {
         at += await writeAsync(fd, zeros, Math.min(zeros.length, this.#bytes - at), at);
         await fdatasync(fd);
-        if (this.#path !== path) return false;
       }
-      return true;
     } finally {
       closeSync(fd);
     }

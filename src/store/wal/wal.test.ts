@@ -391,22 +391,20 @@ test("preallocated segments are read back after a clean close and after a crash"
   await wal.idle();
 });
 
-test("a preallocated segment is released when the log needs its space, and none is created on a nearly full disk", async () => {
+test("a preallocated segment can be discarded while it is filled, and none is created on a nearly full disk", async () => {
   const dir = tempDirectory();
   const spare = new SpareSegment(dir, MIB);
-  spare.prepare();
-  await until("the spare segment", () =>
-    spares(dir).some((name) => statSync(join(dir, name)).size >= MIB),
-  );
-  expect(spare.discard()).toBe(true);
+  spare.allocate();
+  expect(spares(dir).map((name) => statSync(join(dir, name)).size)).toEqual([MIB]);
+  spare.fill();
+  expect(spare.take()).toBeUndefined();
+  spare.discard();
   expect(spares(dir)).toEqual([]);
-  expect(spare.discard()).toBe(false);
   await spare.idle();
   expect(disk.openFiles).toEqual([]);
   const huge = new SpareSegment(dir, 2 ** 50);
-  huge.prepare();
-  await until("the attempt to end", () => !huge.discard());
-  expect(spares(dir)).toEqual([]);
+  huge.allocate();
+  expect([spares(dir), huge.isUsedUp]).toEqual([[], false]);
 });
 
 test("a write to a deleted log is not acknowledged", async () => {

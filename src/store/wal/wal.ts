@@ -204,9 +204,13 @@ export class Wal {
     let body = hardState ? 64 : 0;
     for (const e of entries) body += e.data.length + 32;
     const size = frameBytes(body);
-    if (this.#end + size > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER_SIZE + 64)
+    const isSegmentFull =
+      this.#end + size > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER_SIZE + 64;
+    if (isSegmentFull || (!this.#reserveSpace(size) && this.#spare.exists)) {
+      await this.#spare.stopFilling();
       await syncOnPool(this.#rotate());
-    this.#ensureSpace(size);
+    }
+    if (!this.#reserveSpace(size)) throw noSpace(this.#segments.at(-1)!.path);
     const bytes = encodeFrame(this.#nextFrame, entries, hardState);
     this.#write(bytes, this.#end);
     if (this.#usesFsync) await this.#syncData();
@@ -217,12 +221,19 @@ export class Wal {
     const last = entries.at(-1);
     if (last) this.#lastIndex = last.index;
     if (this.#usesFsync) this.#markEnd();
-    if (
-      this.#usesFsync &&
-      this.#end > this.#segmentBytes / 4 &&
-      this.#segmentBytes >= MIN_SPARE_BYTES
-    )
-      this.#spare.prepare();
+    if (!this.#usesFsync || this.#segmentBytes < MIN_SPARE_BYTES) return;
+    this.#spare.allocate();
+    if (this.#end > this.#segmentBytes / 4) this.#spare.fill();
+  }
+
+  /**
+   * The share of the reserve, from 0 to 1, that a write of this size would leave. It is 1 unless
+   * the disk is full and the log has continued in its spare segment.
+   */
+  reserveLeftAfter(bytes: number): number {
+    if (this.#fd >= 0 && this.#spare.isUsedUp) this.#spare.allocate();
+    if (!this.#spare.isUsedUp) return 1;
+    return Math.max(0, this.#reserved - this.#end - bytes) / this.#segmentBytes;
   }
 
   /** Removes the segments that hold nothing but entries up to this index, on the thread pool. */
@@ -314,17 +325,18 @@ export class Wal {
     }
   }
 
-  #ensureSpace(bytes: number): void {
-    if (this.#end + bytes <= this.#reserved) return;
+  /** Returns false if the disk is full. */
+  #reserveSpace(bytes: number): boolean {
+    if (this.#end + bytes <= this.#reserved) return true;
     let reserveBytes = Math.min(Math.max(this.#end, FIRST_RESERVE), MAX_RESERVE);
     reserveBytes = Math.max(bytes, Math.min(reserveBytes, this.#segmentBytes - this.#end));
     // Reserve less if the disk is nearly full.
     while (!preallocate(this.#fd, this.#end, reserveBytes)) {
-      if (reserveBytes === bytes && !this.#spare.discard())
-        throw noSpace(this.#segments.at(-1)!.path);
+      if (reserveBytes === bytes) return false;
       reserveBytes = Math.max(bytes, reserveBytes >> 1);
     }
     this.#reserved = this.#end + reserveBytes;
+    return true;
   }
 
   *#rotate(): Syncs {
