@@ -60,6 +60,10 @@ export function startHousekeeping(
     await context.statuses.waitForFlush(pod.metadata.uid!);
     if (!isStopped) await removeAllContainers(context, pod.metadata.uid!);
   };
+  const finishedPods = (): coreV1.Pod[] =>
+    manager.pods.filter(
+      (pod) => isTerminal(pod) && pleg.get(pod.metadata.uid!).containers.length > 0,
+    );
   const eviction = new EvictionManager({
     context,
     thresholds: resources.isEnforced ? withAllocatable(thresholds) : thresholds,
@@ -75,12 +79,10 @@ export function startHousekeeping(
       return freeDiskOf(pod);
     },
     async reclaimDisk() {
-      const finished = manager.pods.filter(
-        (pod) => isTerminal(pod) && pleg.get(pod.metadata.uid!).containers.length > 0,
-      );
-      await waitAtMost(Promise.allSettled(finished.map(freeDiskOf)), MAX_RECLAIM_WAIT, clock);
+      await waitAtMost(Promise.allSettled(finishedPods().map(freeDiskOf)), MAX_RECLAIM_WAIT, clock);
       await collector.removeUnused();
     },
+    fullDisk: o.evictsDiskHogs ? { finishedPods, removeContainers: freeDiskOf } : undefined,
     onConditionsChanged: () => void node.update(),
     warn,
     log: log,

@@ -89,6 +89,8 @@ export interface KubeletOptions
    * finding, and evicts no pod.
    */
   isOnTrial?: () => boolean;
+  /** Whether a pod that fills the disk is evicted although no disk threshold is set. */
+  evictsDiskHogs?: boolean;
   /** The clock of periodic work, probes, backoff and grace periods. Default: the machine's. */
   clock?: Clock;
 }

@@ -1,8 +1,10 @@
 // /v2/NAME/blobs/: downloads, and uploads in one piece or in chunks.
+
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, rmSync, statSync, writeFileSync } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { errorCode } from "../platform/errors.ts";
 import { RegistryError } from "./errors.ts";
 import type { RegistryResponse, RepositoryRequest } from "./http.ts";
 import { algorithmOf, checkedDigest, isDigest, isRepository } from "./names.ts";
@@ -169,6 +171,10 @@ export class Blobs {
     try {
       for await (const chunk of body) await handle.appendFile(chunk);
       if (sync) await handle.sync();
+    } catch (error) {
+      // Clients begin a new upload, so this one would keep the disk full until it expires.
+      if (errorCode(error) === "ENOSPC") await rm(file);
+      throw error;
     } finally {
       await handle.close();
     }

@@ -1,12 +1,14 @@
 // The registry's listeners: plain HTTP on loopback for some local users, and HTTPS for nodes on
 // other machines, which present a client certificate and may only pull.
+
 import { once } from "node:events";
-import { chmodSync, rmSync } from "node:fs";
+import { chmodSync, rmSync, statfsSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createSecureServer, type Http2SecureServer } from "node:http2";
 import type { AddressInfo, ListenOptions, Server, Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import type { TLSSocket } from "node:tls";
+import { MIB } from "../platform/byte-size.ts";
 import type { Component } from "../platform/component.ts";
 import { logger, stackOf } from "../platform/log.ts";
 import { runtime } from "../platform/runtime/runtime.ts";
@@ -50,6 +52,9 @@ export interface RegistryOptions {
  * Also the GC interval.
  */
 const GARBAGE_AGE = 3_600_000;
+/** The same while the disk is full, when a push would fail anyway. */
+const FULL_DISK_GARBAGE_AGE = 5000;
+const MIN_FREE_BYTES = 16 * MIB;
 const LOOPBACK_HOST = /^(?:(?:[\w-]+\.)*localhost|127\.0\.0\.1)(?::\d+)?$/i;
 
 /**
@@ -205,15 +210,20 @@ export class Registry implements Component {
       await this.#listen(remote, { host, port });
       this.#remote = remote;
     }
+    let collectedAt = Number.NEGATIVE_INFINITY;
     const collect = () => {
       try {
-        storage.collectGarbage(Date.now() - GARBAGE_AGE);
+        const { blocks, bavail, bsize } = statfsSync(dir);
+        const isFull = blocks > 0 && bavail * bsize < MIN_FREE_BYTES;
+        if (!isFull && performance.now() - collectedAt < GARBAGE_AGE) return;
+        collectedAt = performance.now();
+        storage.collectGarbage(Date.now() - (isFull ? FULL_DISK_GARBAGE_AGE : GARBAGE_AGE));
       } catch (error) {
         log.error("Failed to delete unused blobs", error);
       }
     };
     collect();
-    this.#timer = setInterval(collect, GARBAGE_AGE);
+    this.#timer = setInterval(collect, FULL_DISK_GARBAGE_AGE);
     this.#port = port;
   }
 

@@ -81,8 +81,9 @@ export function kubeletOptionsOf(
     clusterDomain: cluster.clusterDomain,
     ...clusterFeatures(cluster),
     cgroupRoot: host.cgroupRoot,
-    // The user may keep the disk as full as they like, so disk pressure evicts no pods.
+    // The user may keep the disk as full as they like, so only a pod that fills it is evicted.
     evictionHard: { "memory.available": "100Mi" },
+    evictsDiskHogs: true,
     // Only the embedded runtime says which images cannot be pulled again.
     ...(runtime.kind === "embedded" ? {} : { imageGCHighThresholdPercent: 100 }),
     isOnTrial: () => hasUnfinishedChange(new DataDir(dirname(host.dir))),

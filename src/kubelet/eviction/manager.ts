@@ -1,8 +1,12 @@
 // Every ten seconds, evicts pods if the node is under pressure or they exceed their storage limits
 // (upstream's pkg/kubelet/eviction).
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { isTerminal } from "../../api/rules/pods.ts";
+import { keyOf } from "../../client/resources.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Timer, UNREF } from "../../platform/time/clock.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { isCritical } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { formatRpcError } from "../cri/client.ts";
@@ -15,15 +19,23 @@ import {
   type ThresholdEvaluation,
 } from "../model/thresholds.ts";
 import { type PodContext, recorder } from "../pod/context.ts";
+import { findHog, findShortage, reclaimableUsage } from "./full-disk.ts";
 import { exceededStorageLimit, hasStorageLimits } from "./limits.ts";
 import {
   imageFsPath,
+  isSameDisk,
   makeSignalObservations,
   memoryObservations,
   podUsages,
   storageUsageOf,
 } from "./observe.ts";
 import { evictionMessage, rankForEviction } from "./rank.ts";
+
+interface FullDiskActions {
+  /** The pods that have finished, and still have containers. */
+  finishedPods(): readonly coreV1.Pod[];
+  removeContainers(pod: coreV1.Pod): Promise<void>;
+}
 
 export interface EvictionOptions {
   context: PodContext;
@@ -44,6 +56,8 @@ export interface EvictionOptions {
   killPod(pod: coreV1.Pod, why: TerminationCause): Promise<void>;
   /** Removes unused images and containers. */
   reclaimDisk(): Promise<void>;
+  /** Set if a pod that fills the disk is evicted without a disk threshold. */
+  fullDisk?: FullDiskActions | undefined;
   /** Called when the node's conditions change. */
   onConditionsChanged(): void;
   /** Records a Warning event for the Node. */
@@ -82,6 +96,7 @@ export class EvictionManager {
   #stopped = false;
   /** The earliest time of the next disk usage scan, from `Clock.elapsed()`. */
   #nextScanAt = 0;
+  #nextHogScanAt = 0;
   /** Eviction counts by signal. */
   readonly evictions = new Map<string, number>();
 
@@ -164,6 +179,37 @@ export class EvictionManager {
     if (before !== [...verdict.conditions].sort().join()) this.#o.onConditionsChanged();
     if (this.#o.enforceStorageLimits && (await this.#enforceStorageLimits(this.#imageFs))) return;
     await this.#reclaimOrEvict(verdict, observations, this.#imageFs);
+    await this.#evictHog(observations, this.#imageFs);
+  }
+
+  async #evictHog(observations: Observations, imageFs: string): Promise<void> {
+    const { context, fullDisk, thresholds, activePods, warn } = this.#o;
+    const shortage = findShortage(observations);
+    const startedAt = context.clock.elapsed();
+    if (!fullDisk || !shortage || startedAt < this.#nextHogScanAt) return;
+    if (thresholds.some(({ signal }) => signals[signal].condition === "DiskPressure")) return;
+    const isOneDisk = isSameDisk(context.node.rootDir, imageFs);
+    const isNodeFs = shortage.signal.startsWith("nodefs");
+    const parts = { layers: isOneDisk || !isNodeFs, files: isOneDisk || isNodeFs };
+    const usages = await Promise.all(
+      [...activePods(), ...fullDisk.finishedPods()].map(
+        async (pod) => [pod, await reclaimableUsage(context, pod, parts)] as const,
+      ),
+    );
+    const hog = findHog(usages, shortage);
+    if (!hog) this.#nextHogScanAt = this.#nextScanAfter(startedAt);
+    else if (isTerminal(hog.pod)) {
+      warn("EvictionThresholdMet", `Removing the containers of the finished pod ${keyOf(hog.pod)}`);
+      await waitAtMost(fullDisk.removeContainers(hog.pod), POD_CLEANUP_TIMEOUT, context.clock);
+    } else {
+      const why = { message: hog.message, disruption: true };
+      this.#evict(hog.pod, why, IMMEDIATE_GRACE_SECONDS, shortage.signal);
+    }
+  }
+
+  #nextScanAfter(startedAt: number): number {
+    const now = this.#o.context.clock.elapsed();
+    return now + Math.min((now - startedAt) * SCAN_PAUSE_FACTOR, MAX_SCAN_PAUSE);
   }
 
   async #enforceStorageLimits(imageFs: string): Promise<boolean> {
@@ -171,8 +217,7 @@ export class EvictionManager {
     const startedAt = this.#o.context.clock.elapsed();
     if (startedAt < this.#nextScanAt) return false;
     const all = await storageUsageOf(this.#o.context, imageFs, limited);
-    const now = this.#o.context.clock.elapsed();
-    this.#nextScanAt = now + Math.min((now - startedAt) * SCAN_PAUSE_FACTOR, MAX_SCAN_PAUSE);
+    this.#nextScanAt = this.#nextScanAfter(startedAt);
     let evictedAny = false;
     for (const [pod, usage] of all) {
       const excess = exceededStorageLimit(pod, usage, this.#o.context.node.gates);

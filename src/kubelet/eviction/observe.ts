@@ -78,7 +78,7 @@ export function makeSignalObservations(
 
 const zeroUsage: DiskUsage = { bytes: 0, inodes: 0 };
 
-const isSameDisk = (a: string, b: string) => statSync(a).dev === statSync(b).dev;
+export const isSameDisk = (a: string, b: string): boolean => statSync(a).dev === statSync(b).dev;
 
 /** Measures the disk usage of pods that have storage limits. */
 export async function storageUsageOf(
