@@ -16,6 +16,7 @@ import {
   runDirProblems,
   stateProblems,
 } from "./health/data-dir.ts";
+import { explainFullDisk } from "./health/disk-users.ts";
 import { rejectedEditProblems } from "./health/edits.ts";
 import { nodeProblems } from "./health/nodes.ts";
 import { fromCache } from "./health/probes.ts";
@@ -66,25 +67,30 @@ const coreV1 = (resource: string) => ({ group: "", version: "v1", resource });
 async function examine(
   { api, dir, cluster, distribution }: StatusSources,
   reported: Promise<ComponentStatus[]>,
-): Promise<{ components: ComponentStatus[]; nodes: NodeStatus[]; problems: Problem[] }> {
-  const [{ items: nodes }, { items: pods }] = await Promise.all([
+): Promise<{
+  components: ComponentStatus[];
+  nodes: NodeStatus[];
+  volumes: core.PersistentVolume[];
+  problems: Problem[];
+}> {
+  const [{ items: nodes }, { items: pods }, { items: volumes }] = await Promise.all([
     api.list<core.Node>(coreV1("nodes"), fromCache),
     api.list<core.Pod>(coreV1("pods"), fromCache),
+    api.list<core.PersistentVolume>(coreV1("persistentvolumes"), fromCache),
   ]);
   const observed = { nodes, pods, components: withoutRemovedNodes(await reported, nodes) };
   const [rotation, { components, problems: ofComponents }] = await Promise.all([
     rotationProblems(api),
     distribution.examineComponents(api, cluster, observed),
   ]);
-  const problems = [...nodeProblems(nodes, pods), ...rotation, ...ofComponents];
-  if (cluster.restoredFrom !== undefined) {
-    const volumes = await api.list<core.PersistentVolume>(coreV1("persistentvolumes"), fromCache);
-    problems.push(
-      ...missingVolumeProblems(dir, cluster, nodes, volumes.items),
-      ...missingImageProblems(dir, pods),
-    );
-  }
-  return { components, nodes: nodeRows(nodes, pods), problems };
+  const problems = [
+    ...nodeProblems(nodes, pods),
+    ...rotation,
+    ...ofComponents,
+    ...missingVolumeProblems(dir, cluster, nodes, volumes),
+    ...(cluster.restoredFrom === undefined ? [] : missingImageProblems(dir, pods)),
+  ];
+  return { components, nodes: nodeRows(nodes, pods), volumes, problems };
 }
 
 async function reportedComponents(s: StatusSources): Promise<ComponentStatus[]> {
@@ -107,7 +113,6 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
   const kubelets = nodeHomes(dir, cluster).map((home) => join(home.dir, "pki/kubelet-server.pem"));
   return [
     ...stateProblems(dir, { ...cluster, server }, true, now),
-    ...diskProblems(dir),
     ...runDirProblems(cluster),
     ...backupProblems(cluster, readBackupRecord(dir)),
     ...certificates.flatMap(({ path, expiry }) => certificateProblems(path, expiry, now)),
@@ -121,13 +126,14 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
  */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
   const reported = reportedComponents(s);
-  const [machines, { components, nodes, problems }] = await Promise.all([
+  const [machines, { components, nodes, volumes, problems }] = await Promise.all([
     s.members(),
     // With high availability, these are HTTPS requests, which fail if the control plane is
     // unhealthy. Report that as a problem.
     examine(s, reported).catch(async (error: Error) => ({
       components: await reported,
       nodes: undefined,
+      volumes: [],
       problems: [
         problem(
           "ComponentUnhealthy",
@@ -137,6 +143,9 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       ],
     })),
   ]);
+  const disks = diskProblems(s.dir).map((found) =>
+    found.code === "DiskFull" ? explainFullDisk(found, s, volumes) : found,
+  );
   const isFailing = problems.some(isError) || components.some(({ healthy }) => !healthy);
   return {
     id: s.cluster.id,
@@ -148,6 +157,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
     problems: [
       ...(machines?.problems ?? []),
       ...fileProblems(s),
+      ...(await Promise.all(disks)),
       ...(await rejectedEditProblems(s.cluster, s.dir)),
       ...components
         .filter((c) => !c.healthy || c.absence === "removed")

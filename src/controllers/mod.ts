@@ -13,7 +13,7 @@ import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, type EventSink } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
 import { rateLimited } from "../client/rate-limit.ts";
-import { nodes, pods } from "../client/resources.ts";
+import { builtinCollections, nodes, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
@@ -88,7 +88,8 @@ export class ControllerManager implements Component {
   notReady(): string | undefined {
     if (this.#state === "stopped") return "stopped";
     return (
-      this.#informers?.trouble ??
+      // A conversion webhook or an aggregated API that is down is reported as that.
+      this.#informers?.troubleWith(...builtinCollections()) ??
       (this.#state === "syncing" ? "waiting for the caches to sync" : undefined)
     );
   }

@@ -18,9 +18,9 @@ const DAY = 86_400_000;
  * for a day.
  */
 const warnBefore = { certificate: RENEW_BEFORE - DAY, ca: 90 * DAY };
-/** A pod needs a few dozen inodes. */
+/** etcd needs 16 MiB to renew its reserve. A pod needs a few dozen inodes. */
 const minFree = {
-  bytes: { warning: 1024 * MIB, error: 10 * MIB },
+  bytes: { warning: 1024 * MIB, error: 16 * MIB },
   inodes: { warning: 1000, error: 100 },
 };
 

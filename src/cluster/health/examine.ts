@@ -22,6 +22,7 @@ import { firewallProblems, routingProblems } from "./conflicts.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
 import { admissionProblems, apiServiceProblems } from "./extensions.ts";
 import { hostLinkProblems, namespaceProblems } from "./namespaces.ts";
+import { newPodProblems } from "./new-pods.ts";
 import { checkPodPath, type PodPathReport } from "./pod-path.ts";
 import { withoutDuplicates } from "./report.ts";
 import { waitForRollout } from "./rollout.ts";
@@ -42,10 +43,19 @@ export async function observe(
   api: HttpTransport,
   cluster: ClusterFile,
   status: ClusterStatus,
+  asScheduler?: HttpTransport,
 ): Promise<PodPathReport> {
+  const node = status.nodes.find(({ ready }) => ready)?.name;
+  const untested: string[] = [];
+  const testNewPods = async (name: string): Promise<Problem[]> => {
+    const found = await newPodProblems(api, asScheduler, name);
+    untested.push(...found.notTested);
+    return found.problems;
+  };
   const [path, ...others] = await Promise.allSettled([
     checkPodPath(api, cluster, status),
     admissionProblems(api, !cluster.testing).then((found) => withWebhookFailures(api, found)),
+    node && !cluster.testing ? testNewPods(node) : [],
     apiServiceProblems(api),
     schedulingProblems(api),
     status.problems?.some(({ code }) => code === "LeaseTaken") ? controllerProblems(api) : [],
@@ -59,14 +69,18 @@ export async function observe(
   const problems = others.flatMap((each) =>
     each.status === "fulfilled" ? each.value : notTested(each.reason),
   );
-  return { ...report, problems: [...report.problems, ...problems] };
+  return {
+    ...report,
+    problems: [...report.problems, ...problems],
+    notTested: [...report.notTested, ...untested],
+  };
 }
 
 /** Makes a request that needs authentication, with the entry that `up` wrote to a kubeconfig. */
 async function connectAsUser(
   dir: DataDir,
   { kubeconfig: file, ...cluster }: ClusterFile & RunState,
-): Promise<{ problems: Problem[]; api?: HttpTransport }> {
+): Promise<{ problems: Problem[]; api?: HttpTransport; asScheduler?: HttpTransport }> {
   try {
     checkAccess(file, constants.R_OK);
   } catch (error) {
@@ -90,7 +104,9 @@ async function connectAsUser(
     const target = { group: "", version: "v1", resource: "namespaces", name: "default" };
     const api = new HttpTransport(config, { timeout: TIMEOUT });
     await api.get(target, { resourceVersion: "0" });
-    return { problems: expiring, api };
+    const impersonate = { user: "system:kube-scheduler" };
+    const asScheduler = new HttpTransport({ ...config, impersonate }, { timeout: TIMEOUT });
+    return { problems: expiring, api, asScheduler };
   } catch (error) {
     return { problems: [problem("KubeconfigUnusable", file, (error as Error).message)] };
   }
@@ -114,8 +130,12 @@ export async function checkRunningCluster(
   );
   if (client?.api && canAsk && (await distributionOf(cluster)).hasAddonPods)
     status = await waitForRollout(client.api, cluster, status);
-  const observed = client?.api && canAsk ? await observe(client.api, cluster, status) : undefined;
+  const observed =
+    client?.api && canAsk
+      ? await observe(client.api, cluster, status, client.asScheduler)
+      : undefined;
   client?.api?.close();
+  client?.asScheduler?.close();
   const kubelets = status.components.filter(({ name, address }) => name === "kubelet" && address);
   const silent = [
     ...(client?.problems.some(({ code }) => code === "KubeconfigUnusable") ? [status.server] : []),

@@ -1,5 +1,6 @@
 // The user's extensions of the API that do not answer: admission webhooks and aggregated APIs. A
 // policy that refuses a pod does its job, and is no problem.
+
 import type * as admission from "../../api/gen/admissionregistration/v1.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -7,24 +8,9 @@ import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { builtin, endpointSlices, pods, services } from "../../client/resources.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
-import { waitAtMost } from "../../platform/time/wait.ts";
 import { type Problem, problem } from "../model/problems.ts";
+import { dryRun, samplePod } from "./dry-run.ts";
 import { find, fromCache, PROBE_TIMEOUT } from "./probes.ts";
-
-/** It meets the restricted Pod Security Standard, so that it gets as far as the webhooks. */
-const samplePod: core.Pod = {
-  metadata: { generateName: "kubun-status-" },
-  spec: {
-    securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
-    containers: [
-      {
-        name: "pause",
-        image: "registry.k8s.io/pause:3.10",
-        securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
-      },
-    ],
-  },
-};
 
 const labels = { "app.kubernetes.io/name": "kubun-status" };
 
@@ -90,22 +76,6 @@ async function missingBackend(
   return hasEndpoint ? undefined : `its Service ${namespace}/${name} has no ready endpoints`;
 }
 
-/** Resolves with the refusal, with "" for none, or with undefined if the request hangs. */
-function dryRun(api: ApiTransport, target: Target, fields: object): Promise<string | undefined> {
-  const created = api.create(
-    { ...target, namespace: "default" },
-    { ...fields, metadata: samplePod.metadata },
-    { dryRun: true },
-  );
-  return waitAtMost(
-    created.then(
-      () => "",
-      (error: Error) => (error.name === "TimeoutError" ? undefined : error.message),
-    ),
-    PROBE_TIMEOUT,
-  );
-}
-
 const hasRuleFor = ({ rules = [] }: Webhook, ...names: string[]): boolean =>
   rules.some(({ resources = [] }) => resources.some((name) => names.includes(name)));
 
@@ -138,9 +108,11 @@ export async function admissionProblems(api: ApiTransport, mayCreate: boolean): 
   );
   const samples: [Target, object][] = mayCreate ? [[pods, samplePod], ...checked] : [];
   const found = await Promise.all([
-    ...samples.map(async ([target, fields]) =>
-      causesOf(await dryRun(api, target, fields), target, webhooks),
-    ),
+    ...samples.map(async ([target, fields]) => {
+      const object = { ...fields, metadata: samplePod.metadata };
+      const refusal = await dryRun(api, { ...target, namespace: "default" }, object);
+      return causesOf(refusal, target, webhooks);
+    }),
     ...webhooks.map(async (webhook): Promise<Cause[]> => {
       const why = await missingBackend(api, webhook);
       return why ? [[webhook.owner, why]] : [];

@@ -12,6 +12,7 @@ test.each([
   problem("PodNetworkDown", "own", "the uplink is gone"),
   problem("NodeNotReady", "own", "container runtime is down"),
   problem("VolumeMissing", "/volumes/pvc-1", "default/data"),
+  problem("ImagesMissing", "app:1"),
 ])("$code fails up: $message", (error) => {
   expect(codes(error)).toEqual([error.code]);
 });
@@ -29,4 +30,10 @@ test.each([
   const consequence = unhealthy("kubelet on other", "it does not respond");
   expect(codes(error, consequence)).toEqual([]);
   expect(codes(error, problem("DiskFull", "/data", "0 B"))).toEqual(["DiskFull"]);
+});
+
+test("a cluster that was drained before a restart starts, and hides no other failure", () => {
+  const cordoned = problem("AllNodesCordoned", "own");
+  expect(codes(cordoned)).toEqual([]);
+  expect(codes(cordoned, unhealthy("kubelet", "it hangs"))).toEqual(["ComponentUnhealthy"]);
 });

@@ -1,12 +1,14 @@
 // Decides which of a cluster's errors fail `up`. The others wait for the user's next step.
 import type { Problem, ProblemCode } from "../model/problems.ts";
 
+/** The user's own objects cause these, and need the running cluster to be changed. */
+const ofObjects: readonly ProblemCode[] = ["AllNodesCordoned", "AllNodesFull"];
+
 /** Another machine must start, or the user must bring something into the running cluster. */
 const awaited: readonly ProblemCode[] = [
   "QuorumLost",
   "ApiServerUnreachable",
   "NodesUninitialized",
-  "ImagesMissing",
 ];
 
 /** A CRD, a webhook's server or a DNS Service is yet to be installed. */
@@ -17,6 +19,7 @@ const AWAITS_INSTALLATION =
 const independent: readonly ProblemCode[] = [
   "NodeCannotStartPods",
   "VolumeMissing",
+  "ImagesMissing",
   "DiskFull",
   "InodesExhausted",
 ];
@@ -30,5 +33,5 @@ export function failuresAmong(errors: readonly Problem[], ownNodes: readonly str
   // A machine that is off also makes its components unhealthy, and may have the DNS pods.
   return errors.some(isAwaited)
     ? errors.filter(({ code }) => independent.includes(code))
-    : [...errors];
+    : errors.filter(({ code }) => !ofObjects.includes(code));
 }

@@ -26,6 +26,9 @@ function notReadyProblem(node: core.Node): Problem {
   };
 }
 
+const isFull = (node: core.Node, pods: readonly core.Pod[] = []): boolean =>
+  pods.filter((pod) => !isTerminal(pod)).length >= Number(node.status?.allocatable?.pods);
+
 function nodeProblem(node: core.Node, pods: readonly core.Pod[]): Problem | undefined {
   const name = node.metadata.name!;
   if (!isReady(node)) return notReadyProblem(node);
@@ -41,9 +44,7 @@ function nodeProblem(node: core.Node, pods: readonly core.Pod[]): Problem | unde
   );
   if (blocking)
     return problem("NodeCannotStartPods", name, `it has the condition ${blocking.type}`);
-  const limit = Number(node.status?.allocatable?.pods);
-  const isFull = pods.filter((pod) => !isTerminal(pod)).length >= limit;
-  return isFull ? problem("NodeFull", name, String(limit)) : undefined;
+  return isFull(node, pods) ? problem("NodeFull", name, node.status!.allocatable!.pods) : undefined;
 }
 
 export function nodeProblems(nodes: readonly core.Node[], pods: readonly core.Pod[]): Problem[] {
@@ -55,8 +56,11 @@ export function nodeProblems(nodes: readonly core.Node[], pods: readonly core.Po
   if (unenforcing.length > 0)
     problems.push(problem("NetworkPoliciesNotEnforced", policiesNotEnforced(unenforcing)));
   const [first] = nodes;
-  if (first && nodes.every((node) => node.spec?.unschedulable))
-    problems.push(problem("AllNodesCordoned", first.metadata.name!));
+  const open = nodes.filter((node) => !node.spec?.unschedulable);
+  if (first && open.every((node) => isFull(node, podsOn.get(node.metadata.name))))
+    problems.push(
+      problem(open.length > 0 ? "AllNodesFull" : "AllNodesCordoned", first.metadata.name!),
+    );
   if (
     first &&
     nodes.every(({ spec }) => spec?.taints?.some(({ key }) => key === UNINITIALIZED_TAINT))

@@ -1,4 +1,4 @@
-// The volumes and images that a restored or cloned cluster still lacks.
+// The volumes whose data is gone, and the images that a restored or cloned cluster still lacks.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";

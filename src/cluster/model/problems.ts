@@ -23,6 +23,8 @@ const replaceKeys = (): string =>
 const repairNetwork = (): string => "fix that cause; the node notices it within seconds";
 const findBlockage = (): string =>
   `fix any conflict that is listed too, or else check the firewalls and links between the nodes, and see ${remedy("logs")}`;
+const makeRoomForPods = (): string =>
+  `delete pods, add nodes, or raise the kubelet's maxPods: ${remedy("up --kubelet-arg max-pods=250")}`;
 const rewrite = (file: string): string =>
   `run ${remedy(["up", "--detach", "--kubeconfig", file])} to write it again`;
 
@@ -115,6 +117,11 @@ export const problemKinds = {
     message: (what, why) => `${what} blocks or delays writes: ${why}`,
     remedy: () =>
       "repair it; or delete it with kubectl, if it is left from something that you uninstalled",
+  },
+  PodsRefused: {
+    severity: "error",
+    message: (step, why) => `no new pod can be ${step}: ${why}`,
+    remedy: () => "repair or delete the webhook, policy or RBAC rule that refuses the request",
   },
   WebhookFailing: {
     severity: "warning",
@@ -304,7 +311,7 @@ export const problemKinds = {
   VolumeMissing: {
     severity: "error",
     message: (path, claim) =>
-      `the data of the PVC ${claim} was not restored, so its pods cannot start: ${path} does not exist`,
+      `the data of the PVC ${claim} is missing, so its pods cannot start: ${path} does not exist`,
     remedy: (path) =>
       `copy its data there; or, to start with an empty volume, run 'mkdir -p -m 777 ${path}' as the directory's owner`,
   },
@@ -322,7 +329,7 @@ export const problemKinds = {
   DiskFull: {
     severity: "error",
     message: (dir, free) =>
-      `the file system of ${dir} is full (${free} free): writes fail and pods can't start`,
+      `the file system of ${dir} is full (${free} free), so pods and writes may fail`,
     remedy: freeSpace,
   },
   InodesLow: {
@@ -377,8 +384,12 @@ export const problemKinds = {
   NodeFull: {
     severity: "warning",
     message: (node, limit) => `node ${node} has reached its limit of ${limit} pods`,
-    remedy: () =>
-      `delete pods, add nodes, or raise the kubelet's maxPods: ${remedy("up --kubelet-arg max-pods=250")}`,
+    remedy: makeRoomForPods,
+  },
+  AllNodesFull: {
+    severity: "error",
+    message: () => "every node that is not cordoned is full, so new pods stay Pending",
+    remedy: makeRoomForPods,
   },
   NodesUninitialized: {
     severity: "error",
@@ -387,7 +398,7 @@ export const problemKinds = {
       `install one; or run ${remedy("up --kubelet-arg cloud-provider-")} and ${remedy(`kubectl taint node ${node} ${UNINITIALIZED_TAINT}-`)}`,
   },
   AllNodesCordoned: {
-    severity: "warning",
+    severity: "error",
     message: () => "every node is cordoned, so new pods stay Pending",
     remedy: (node) => `run ${remedy(`kubectl uncordon ${node}`)}`,
   },

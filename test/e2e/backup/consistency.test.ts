@@ -195,7 +195,7 @@ describe.skipIf(lacks(...containers, "busybox", "strace"))("as root", () => {
         /lacks these local images.*: localhost:1\/ledger:local.*lacks the data of these volumes.*: pvc-\S+, pvc-/s,
       );
       const missing = await status();
-      expect(missing).toMatch(/PVC default\/one was not restored/);
+      expect(missing).toMatch(/PVC default\/one is missing/);
       expect(await there("ls .kubun/node/volumes")).toBe("");
       for (const [, remedy] of missing.matchAll(/'(mkdir .*?)'/g)) await there(remedy!);
       await there("kubectl annotate pod ledger retry=now");

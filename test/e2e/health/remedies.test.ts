@@ -80,6 +80,7 @@ const cases: Record<ProblemCode, Case> = {
   FirewallConflict: MACHINE_FAULTS,
   NotTested: {},
   AdmissionFailing: MACHINE_FAULTS,
+  PodsRefused: MACHINE_FAULTS,
   WebhookFailing: { hasNoCommand: true },
   ApiServiceUnavailable: MACHINE_FAULTS,
   EditIgnored: MACHINE_FAULTS,
@@ -144,6 +145,7 @@ const cases: Record<ProblemCode, Case> = {
       await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     },
   },
+  AllNodesFull: {},
   NodesUninitialized: {
     cause: () =>
       cluster.kubectl([

@@ -323,14 +323,33 @@ export const upFaults: readonly Fault[] = [
   {
     what: "a webhook's Service is gone",
     ...objects(webhook({ service })),
-    cause:
-      /: ready.*AdmissionFailing: ValidatingWebhookConfiguration leftover.*default\/gone does not exist/s,
+    cause: /leftover.*default\/gone does not exist.*error PodsRefused: no new pod can be created/s,
+  },
+  {
+    what: "the Service of one namespace's webhook is gone",
+    ...objects(
+      webhook({ service }, "pods", {
+        namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "default" } },
+      }),
+    ),
+    cause: /: ready.*AdmissionFailing: ValidatingWebhookConfiguration leftover/s,
+  },
+  {
+    what: "a policy denies Bindings",
+    ...objects(...admissionPolicy(["pods/binding"], "false")),
+    cause: /error PodsRefused: no new pod can be bound.*'guard'/,
+  },
+  {
+    what: "all nodes are cordoned",
+    apply: "kubectl cordon laptop laptop-2",
+    undo: "kubectl uncordon laptop laptop-2",
+    cause: /error AllNodesCordoned/,
   },
   {
     what: "a webhook has a certificate of another CA",
     report: "istio/istio#16363",
     ...objects(webhook({ url: "https://127.0.0.1:6443" })),
-    cause: /: ready.*leftover.*signed by unknown authority/s,
+    cause: /leftover.*signed by unknown authority/s,
   },
   {
     what: "a webhook's packets are dropped",
@@ -473,12 +492,7 @@ export const upSoundStates: readonly SoundState[] = [
     what: "a dead webhook whose failures are ignored",
     ...objects(webhook({ service }, "pods", { failurePolicy: "Ignore" })),
   },
-  {
-    what: "cordoned nodes",
-    apply: "kubectl cordon laptop laptop-2",
-    undo: "kubectl uncordon laptop laptop-2",
-    warns: "AllNodesCordoned",
-  },
+  { what: "a cordoned node", apply: "kubectl cordon laptop", undo: "kubectl uncordon laptop" },
   {
     what: "pods with a wrong command or a missing Secret",
     ...both(

@@ -1,7 +1,6 @@
 // Supervises the gateway from the main process. The gateway's process and pod exist while the
 // cluster has an Ingress or Gateway.
 
-import { DemandLoop } from "./demand-loop.ts";
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { deepEqual } from "../../../api/equal.ts";
@@ -20,6 +19,7 @@ import { addonRunDir, addonSettingsFile } from "../../processes/addon-files.ts";
 import { AddonProcess, type AddonProcessOptions } from "../../processes/addon-process.ts";
 import { processesOf, terminateGroup } from "../../processes/process-group.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
+import { DemandLoop } from "./demand-loop.ts";
 import { saveIngressPorts, sortByPortPreference } from "./kept-ports.ts";
 import { ensureLocalhostCa } from "./localhost-ca.ts";
 import { createGatewayPod, gatewayPodImage, removeGatewayPod } from "./pod.ts";
@@ -55,10 +55,8 @@ export class OnDemandGateway implements Component {
 
   constructor(options: OnDemandGatewayOptions) {
     this.#options = options;
-    this.#classes = new ClassController(
-      options.transport,
-      options.settings.ingressClass,
-      () => this.#loop.demandChanged(),
+    this.#classes = new ClassController(options.transport, options.settings.ingressClass, () =>
+      this.#loop.demandChanged(),
     );
   }
 
