@@ -57,6 +57,9 @@ async function servedKindsOf(api: ApiTransport, apiVersion: string): Promise<Ser
     });
 }
 
+/** Concurrent writes. Components sync once for many of them, which saves most of the test's time. */
+const WAVE_SIZE = 100;
+
 /** What the API server answers to an object that it does not accept. */
 const refusals = [400, 403, 404, 409, 422];
 
@@ -73,6 +76,7 @@ export class Batch implements AsyncDisposable {
   readonly #target: Target;
   readonly #random: Random;
   readonly #stored = new Map<ServedKind, Map<string, KubeObject>>();
+  #nameCount = 0;
 
   constructor(api: ApiTransport, target: Target, seed: number) {
     this.#api = api;
@@ -97,15 +101,27 @@ export class Batch implements AsyncDisposable {
       )
       .catch(ignoreRefusal);
     const weighted = kinds.flatMap((kind) => Array<ServedKind>(kind.weight ?? 1).fill(kind));
-    for (let accepted = 0; accepted < count;)
-      if (await this.#write(this.#random.pick(weighted))) accepted++;
+    for (let accepted = 0; accepted < count;) {
+      const wave = Array.from({ length: Math.min(WAVE_SIZE, count - accepted) }, () =>
+        this.#random.pick(weighted),
+      );
+      const written = await Promise.all(wave.map((kind) => this.#write(kind)));
+      for (const [i, object] of written.entries()) {
+        if (!object) continue;
+        this.#stored.get(wave[i]!)!.set(object.metadata.name!, object);
+        accepted++;
+      }
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const [{ collection }, objects] of this.#stored)
       if (!collection.namespaced)
-        for (const name of objects.keys())
-          await this.#api.delete({ ...collection, name }).catch(ignoreRefusal);
+        await Promise.all(
+          objects
+            .keys()
+            .map((name) => this.#api.delete({ ...collection, name }).catch(ignoreRefusal)),
+        );
     await this.#api.delete({ ...namespaces, name: this.namespace });
   }
 
@@ -125,15 +141,16 @@ export class Batch implements AsyncDisposable {
     };
   }
 
-  #newName({ settingNames, collection }: ServedKind, index: number): string {
+  #newName({ settingNames, collection }: ServedKind): string {
+    const index = this.#nameCount++;
     if (settingNames && !this.#target.isLive) return this.#random.pick(settingNames);
     const name = collection.namespaced ? `o${index}` : `o${index}-${this.#seed}`;
     if (this.#random.chance(0.9)) return name;
     return this.#random.pick([name.padEnd(63, "x"), `${name.padEnd(252, "x.")}x`]);
   }
 
-  /** Returns whether the API accepted the object. */
-  async #write(kind: ServedKind): Promise<boolean> {
+  /** Resolves with undefined if the API refuses the object. All choices precede the first `await`. */
+  async #write(kind: ServedKind): Promise<KubeObject | undefined> {
     const random = this.#random;
     const scene = this.#sceneFor(kind);
     const stored = this.#stored.getOrInsertComputed(kind, () => new Map());
@@ -144,7 +161,7 @@ export class Batch implements AsyncDisposable {
     const isChange = stored.size > 0 && random.chance(0.15);
     const name: string = isChange
       ? random.pick([...stored.keys()])
-      : (draft.metadata.name ?? this.#newName(kind, stored.size));
+      : (draft.metadata.name ?? this.#newName(kind));
     const typeMeta = { apiVersion: kind.apiVersion, kind: kind.kind };
     const object = { ...typeMeta, ...draft, metadata: { ...draft.metadata, name } };
     const target = {
@@ -155,14 +172,13 @@ export class Batch implements AsyncDisposable {
       ? this.#api.patch({ ...target, name }, "merge", object)
       : this.#api.create(target, object)
     ).catch(ignoreRefusal);
-    if (!written) return false;
+    if (!written) return undefined;
     if (kind.hasStatus && draft.status)
       written =
         (await this.#api
           .patch({ ...target, name, subresource: "status" }, "merge", { status: draft.status })
           .catch(ignoreRefusal)) ?? written;
-    stored.set(name, { ...written, ...typeMeta });
-    return true;
+    return { ...written, ...typeMeta };
   }
 }
 

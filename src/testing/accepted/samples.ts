@@ -115,7 +115,7 @@ function pod(scene: Scene): Draft {
     { name: "b", secret: { secretName: scene.named("Secret") } },
     { name: "c", emptyDir: {} },
   ];
-  if (scene.random.chance(0.05)) {
+  if (scene.random.chance(0.03)) {
     const volumeMounts = volumes.map(({ name }) => ({ name, mountPath: `/${name}` }));
     const readinessProbe = { tcpSocket: { port: "http" }, periodSeconds: 10 };
     const containers = [{ ...container, volumeMounts, readinessProbe }];
