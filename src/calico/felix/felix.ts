@@ -4,7 +4,6 @@
 import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
-import { network } from "../../api/rules/calico-values.ts";
 import { ALLOW_UNENFORCED_POLICIES } from "../../api/rules/proxy-mode.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -16,12 +15,13 @@ import { watchServedKinds } from "../model/served-kinds.ts";
 import { type FelixConfiguration, type FelixSpec, felixSpecFor } from "../resources/felix.ts";
 import { workloadEndpoints } from "../resources/workloads.ts";
 import type { CalicoHostEndpoint, CalicoNetworkSet, Interfaces } from "./convert/calico.ts";
+import { failsafePortsOf } from "./convert/configuration.ts";
 import { Enforcement } from "./enforcement.ts";
 import { builtinTiers } from "./graph/graph.ts";
 import { Metrics } from "./metrics.ts";
 import type { Policy, Tier } from "./model/types.ts";
 import { hasGuards, type PodGuards } from "./rules/guards.ts";
-import type { Failsafe, FailsafePort } from "./rules/hosts.ts";
+import type { Failsafe } from "./rules/hosts.ts";
 import { felixOptions } from "./settings.ts";
 import { PolicySources } from "./sources.ts";
 import { TunnelWatch, VXLAN_PORT } from "./tunnels.ts";
@@ -267,15 +267,9 @@ export class Felix implements Component {
   #failsafe(): Failsafe {
     const { failsafeInboundHostPorts, failsafeOutboundHostPorts } = this.#options;
     const spec = this.#spec();
-    const read = (ports: typeof spec.failsafeInboundHostPorts) =>
-      ports?.map(({ protocol = "TCP", port, net }) => ({
-        protocol: protocol.toLowerCase() as FailsafePort["protocol"],
-        port,
-        ...(net ? { net: network(net) } : {}),
-      }));
     return {
-      inbound: read(spec.failsafeInboundHostPorts) ?? failsafeInboundHostPorts,
-      outbound: read(spec.failsafeOutboundHostPorts) ?? failsafeOutboundHostPorts,
+      inbound: failsafePortsOf(spec.failsafeInboundHostPorts) ?? failsafeInboundHostPorts,
+      outbound: failsafePortsOf(spec.failsafeOutboundHostPorts) ?? failsafeOutboundHostPorts,
       tunnels: this.#tunnels?.tunnels(spec),
     };
   }

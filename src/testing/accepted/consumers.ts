@@ -1,5 +1,6 @@
 // Feeds stored objects to the core of each component that reads them, as its shell would. Each
 // function throws if the core does, or if its output could not be encoded.
+
 import { expect } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
@@ -18,6 +19,7 @@ import {
   tierOf,
 } from "../../calico/felix/convert/calico.ts";
 import { clusterNetworkPolicy } from "../../calico/felix/convert/cluster-policy.ts";
+import { failsafePortsOf } from "../../calico/felix/convert/configuration.ts";
 import {
   memberOfPod,
   namespaceLabels,
@@ -27,6 +29,7 @@ import { memberOfSlice } from "../../calico/felix/convert/services.ts";
 import { Graph } from "../../calico/felix/graph/graph.ts";
 import { PolicyTable } from "../../calico/felix/rules/policy-table.ts";
 import { overlayHostOf } from "../../calico/overlay/hosts.ts";
+import { felixSpecFor } from "../../calico/resources/felix.ts";
 import { keyOf } from "../../client/resources.ts";
 import {
   encodeQuery,
@@ -156,8 +159,20 @@ export function felixRules(objects: readonly KubeObject[]): string[] {
       if (!isInvalid || object.apiVersion === "networking.k8s.io/v1") throw error;
     }
   const changes = graph.takeChanges();
+  const spec = felixSpecFor(ofKind(objects, "FelixConfiguration"), NODE);
+  const failsafe = {
+    inbound: failsafePortsOf(spec.failsafeInboundHostPorts) ?? [],
+    outbound: failsafePortsOf(spec.failsafeOutboundHostPorts) ?? [],
+  };
+  const guards = { vxlanPort: spec.vxlanPort };
   return families.map((family) => {
-    const options = { name: "felix", podNetworks: podCidrs[family], bridge: "cali*" };
+    const options = {
+      name: "felix",
+      podNetworks: podCidrs[family],
+      bridge: "cali*",
+      failsafe,
+      guards,
+    };
     const policies = new PolicyTable(family, options);
     policies.update(graph, changes);
     return policies.table.script()!.text;
