@@ -10,7 +10,6 @@ import { gatewayApiCrds, installCrds } from "../../gateway/crds/mod.ts";
 import { run } from "../../platform/process.ts";
 import { startApiServer, type TestApiServer } from "../api-server.ts";
 import { lacks } from "../needs.ts";
-import { seed } from "../seed.ts";
 import { until } from "../until.ts";
 import {
   answerDns,
@@ -22,10 +21,9 @@ import {
   planRoutes,
   proxyRules,
 } from "./consumers.ts";
-import { Batch, batchSeeds, servedKinds } from "./generator.ts";
+import { Batch, batches, servedKinds } from "./generator.ts";
 import { kindSamples } from "./samples.ts";
 
-const BATCH_SIZE = 1000;
 const target = { nodes: [NODE], addresses: [NODE_IP, "10.96.0.1"], isLive: false };
 
 let server: TestApiServer;
@@ -57,12 +55,12 @@ test("every kind of Calico and of the Gateway API has a sample", () => {
   );
 });
 
-describe.each(batchSeeds(seed, BATCH_SIZE, 2000))("the objects of seed %d", (batchSeed) => {
+describe.each(batches(2000))("the objects of seed %d (%d)", (batchSeed, size) => {
   let objects: KubeObject[];
 
   beforeAll(async () => {
     await using batch = new Batch(api, target, batchSeed);
-    await batch.fill(kinds, BATCH_SIZE);
+    await batch.fill(kinds, size);
     objects = batch.objects;
   });
 

@@ -4,7 +4,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { StatusError } from "../../api/status.ts";
 import { type Collection, collection, namespaces } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { seeded } from "../seed.ts";
+import { seed as firstSeed, seeded } from "../seed.ts";
 import { Mutator, type Schema } from "./mutate.ts";
 import { type Draft, type KindSamples, kindSamples, type Scene } from "./samples.ts";
 import { Random } from "./values.ts";
@@ -189,8 +189,13 @@ export async function servedKinds(api: ApiTransport): Promise<ServedKind[]> {
   return kinds.flat();
 }
 
-/** The seeds of the batches that hold KUBUN_CASES objects, from KUBUN_SEED on. */
-export function batchSeeds(firstSeed: number, batchSize: number, defaultCases: number): number[] {
+const BATCH_SIZE = 1000;
+
+/** The batches that hold KUBUN_CASES objects, from KUBUN_SEED on. */
+export function batches(defaultCases: number): [seed: number, size: number][] {
   const cases = Number(process.env.KUBUN_CASES ?? defaultCases);
-  return Array.from({ length: Math.ceil(cases / batchSize) }, (_, i) => firstSeed + i);
+  return Array.from({ length: Math.ceil(cases / BATCH_SIZE) }, (_, i) => [
+    firstSeed + i,
+    Math.min(BATCH_SIZE, cases - i * BATCH_SIZE),
+  ]);
 }

@@ -1,5 +1,5 @@
 // No object that the API accepts stops the others, with each pod network and proxy mode.
-// `KUBUN_SEED=N KUBUN_CASES=1` repeats one batch.
+// `KUBUN_SEED=N KUBUN_CASES=1000` repeats one batch.
 //
 // @long
 // @needs time

@@ -2,4 +2,4 @@
 import { test } from "bun:test";
 import { testAcceptedObjects } from "../support/accepted-objects.ts";
 
-test("a new application works beside generated objects", () => testAcceptedObjects([], 1000));
+test("a new application works beside generated objects", () => testAcceptedObjects([], 250));

@@ -5,12 +5,9 @@ import type { KubeObject } from "../../../src/api/object.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { findConfig } from "../../../src/client/kubeconfig.ts";
 import { nodes, services } from "../../../src/client/resources.ts";
-import { Batch, batchSeeds, servedKinds } from "../../../src/testing/accepted/generator.ts";
-import { seed } from "../../../src/testing/seed.ts";
+import { Batch, batches, servedKinds } from "../../../src/testing/accepted/generator.ts";
 import { run, TestCluster, until } from "./cluster.ts";
 import { BOX, buildBox } from "./images.ts";
-
-const BATCH_SIZE = 1000;
 
 interface Status {
   components: { name: string; address: string }[];
@@ -135,23 +132,11 @@ export async function testAcceptedObjects(flags: string[], defaultCases: number)
     isLive: true,
   };
   const kinds = await servedKinds(api);
-  for (const batchSeed of batchSeeds(seed, BATCH_SIZE, defaultCases)) {
+  for (const [batchSeed, size] of batches(defaultCases)) {
     await using batch = new Batch(api, target, batchSeed);
-    await batch.fill(kinds, BATCH_SIZE);
-    console.log("TMP", new Date());
+    await batch.fill(kinds, size);
     await expectNewApplication(cluster, `app-${batchSeed}`, !flags.join().includes("userspace"));
     console.log(`The objects of seed ${batchSeed} passed`);
-    console.log(
-      "TMP",
-      new Date(),
-      (
-        await run([
-          "sh",
-          "-c",
-          'for p in /proc/[0-9]*; do awk \'$14+$15+$16+$17>50 {printf "%s own %s children %s ", $2, $14+$15, $16+$17; system("tr \\"\\\\0\\" _ < /proc/" $1 "/cmdline | cut -c1-60")}\' $p/stat; done',
-        ])
-      ).stdout,
-    );
   }
   await until("status is ready once the objects are gone", async () => {
     const { code, problems } = await statusOf(cluster);
