@@ -86,8 +86,8 @@ export class Audit {
    */
   waitForDelivery(record: AuditRecord): Promise<void> | undefined {
     return record.delivery?.then((isDelivered) => {
-      if (!isDelivered && this.#options.webhook?.mode === "blocking-strict")
-        throw this.#rejectRequest();
+      record.isRejected = !isDelivered && this.#options.webhook?.mode === "blocking-strict";
+      if (record.isRejected) throw this.#rejectRequest();
     });
   }
 

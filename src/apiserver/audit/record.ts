@@ -55,6 +55,8 @@ function withoutManagedFields(json: string): string {
 export class AuditRecord implements AuditContext {
   /** For a blocking webhook: whether it has accepted the latest event. The response waits for it. */
   delivery: Promise<boolean> | undefined;
+  /** Whether a strict webhook has failed to take the first event. */
+  isRejected = false;
   readonly #requestInfo: AuditRequestInfo;
   readonly #config: AuditConfig;
   readonly #write: (event: Event) => boolean;

@@ -1,6 +1,10 @@
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import { statusCodeOf } from "../http/reply.ts";
 import type { Filter } from "./context.ts";
+
+/** Milliseconds. As upstream, where the request's default timeout ends the wait. */
+const MAX_DELIVERY_WAIT = 60_000;
 
 /**
  * Gives every request an Audit-Id, and audits the response. `withAudit` cannot do the latter,
@@ -18,5 +22,7 @@ export const withAuditInit: Filter = async (c, next) => {
   if (longRunning || audit.isUnauthenticated) audit.emitStage("ResponseStarted");
   if (longRunning) incoming.whenDone(() => audit.emitStage("ResponseComplete"));
   else audit.emitStage("ResponseComplete");
-  if (audit.delivery) await audit.delivery;
+  // A timeout or a rejection may be the webhook's fault, and must not wait for it again.
+  if (audit.delivery && !audit.isRejected && statusCodeOf(c.res) !== 504)
+    await waitAtMost(audit.delivery, MAX_DELIVERY_WAIT);
 };
