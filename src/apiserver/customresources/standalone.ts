@@ -3,12 +3,12 @@ import { FeatureGates } from "../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { FieldError } from "../../api/status.ts";
+import { dropNulls, fillDefaults, type Json, prune } from "../../api/structural/fields.ts";
+import { compileRules } from "../../api/structural/rules.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { validateObjectMeta } from "../../api/validation/meta.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { validateCustomResource } from "./kind/validate.ts";
-import { dropNulls, fillDefaults, type Json, prune } from "./schema/fields.ts";
-import { compileRules } from "./schema/rules.ts";
 
 export class StandaloneSchema {
   readonly #gates = new FeatureGates({}, DEFAULT_VERSION);

@@ -1,5 +1,6 @@
 // The metrics of admission and of CEL rules, with upstream's names, labels and buckets.
-import { defaultBuckets, type Labels, MetricSet, type Series } from "../../platform/metrics.ts";
+import { celSet } from "../../api/structural/metrics.ts";
+import { type Labels, MetricSet, type Series } from "../../platform/metrics.ts";
 import { WebhookFailures } from "./webhook-failures.ts";
 
 export type Phase = "admit" | "validate";
@@ -10,22 +11,6 @@ export const secondsSince = (started: number): number => (performance.now() - st
 const bounds = [0.005, 0.025, 0.1, 0.5, 1, 2.5];
 /** Caps the code label, because a webhook can return any status code. */
 const MAX_CODE = 600;
-
-const celSet = new MetricSet();
-
-/** These metrics are process-wide, as upstream's. */
-export const celMetrics = {
-  compilation: celSet.histogram(
-    "apiserver_cel_compilation_duration_seconds",
-    "Seconds to compile a CRD's validation rule.",
-    defaultBuckets,
-  ),
-  evaluation: celSet.histogram(
-    "apiserver_cel_evaluation_duration_seconds",
-    "Seconds to evaluate the validation rules of an object.",
-    defaultBuckets,
-  ),
-};
 
 export type Observer = (seconds: number, operation: string, isRejected: boolean) => void;
 

@@ -2,11 +2,11 @@
 import { copy, deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { aggregateMessages } from "../../../api/status.ts";
+import { checkSchema } from "../../../api/structural/check.ts";
+import { itemsOf, type Json, prune } from "../../../api/structural/fields.ts";
+import { checkRules, compileRules } from "../../../api/structural/rules.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { checkSchema } from "../schema/check.ts";
 import { checkEmbedded } from "../schema/embedded.ts";
-import { itemsOf, type Json, prune } from "../schema/fields.ts";
-import { checkRules, compileRules } from "../schema/rules.ts";
 import { someSchema } from "./walk.ts";
 
 const metaFields: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata"]);

@@ -10,8 +10,8 @@ import {
 } from "../../../api/cel/mod.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
+import { checkRuleType } from "../../../api/structural/rules.ts";
 import type { ErrorList } from "../../../api/validation/errors.ts";
-import { checkRuleType } from "../schema/rules.ts";
 
 /** The cost limits per expression and per schema. */
 const RULE_LIMIT = 10_000_000;

@@ -1,7 +1,7 @@
 // Validates x-kubernetes-list-type, x-kubernetes-list-map-keys and x-kubernetes-map-type.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { itemsOf } from "../../../api/structural/fields.ts";
 import { ErrorList } from "../../../api/validation/errors.ts";
-import { itemsOf } from "../schema/fields.ts";
 
 /** Set elements must be atomic. Returns the extension that violates this, if any. */
 function notAtomic(

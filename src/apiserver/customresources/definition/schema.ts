@@ -3,9 +3,9 @@ import type {
   CustomResourceValidation,
   JSONSchemaProps,
 } from "../../../api/gen/apiextensions/v1.ts";
+import { findField } from "../../../api/structural/field-path.ts";
+import { itemsOf } from "../../../api/structural/fields.ts";
 import { ErrorList, Errors } from "../../../api/validation/errors.ts";
-import { findField } from "../schema/field-path.ts";
-import { itemsOf } from "../schema/fields.ts";
 import { checkStructural } from "../schema/structural.ts";
 import { checkDefaults } from "./defaults.ts";
 import { CelSchemaContext } from "./expressions.ts";

@@ -16,10 +16,10 @@ import type {
 } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1035Label, dns1123Subdomain } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
+import { findField } from "../../../api/structural/field-path.ts";
 import { ErrorList, Errors, IMMUTABLE } from "../../../api/validation/errors.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { checkService, checkUrl, hasCertificates } from "../../webhooks/address.ts";
-import { findField } from "../schema/field-path.ts";
 import { APPROVAL_ANNOTATION, approvalOf } from "./approval.ts";
 import { hasUnprunedDefault } from "./defaults.ts";
 import { hasInvalidListKeys, hasNonAtomicSetItems } from "./lists.ts";

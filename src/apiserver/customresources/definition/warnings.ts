@@ -5,8 +5,8 @@ import type {
   CustomResourceDefinition,
   JSONSchemaProps,
 } from "../../../api/gen/apiextensions/v1.ts";
-import { itemsOf } from "../schema/fields.ts";
-import { enforcedFormat } from "../schema/formats.ts";
+import { itemsOf } from "../../../api/structural/fields.ts";
+import { enforcedFormat } from "../../../api/structural/formats.ts";
 import { schemasOf, toInternalSpec } from "./unified.ts";
 import { someSchema } from "./walk.ts";
 

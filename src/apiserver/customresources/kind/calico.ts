@@ -21,10 +21,16 @@ import {
 } from "../../../api/rules/calico-groups.ts";
 import { calicoValueErrors } from "../../../api/rules/calico-validation.ts";
 import type { FieldError } from "../../../api/status.ts";
+import {
+  dropNulls,
+  fillDefaults,
+  type Json,
+  prune,
+  prunedForStorage,
+} from "../../../api/structural/fields.ts";
 import { writeErrors } from "../../../api/validation/calico-write-rules.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { Strategy } from "../../registry/registry.ts";
-import { dropNulls, fillDefaults, type Json, prune, prunedForStorage } from "../schema/fields.ts";
 
 /** Returns the API group under which a CRD's objects are stored. */
 export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): string =>

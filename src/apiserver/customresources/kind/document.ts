@@ -3,7 +3,7 @@
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { type Dialect, schemaRef, typeMeta } from "../../../api/openapi/schemas.ts";
 import { messageSchema } from "../../../api/schema.ts";
-import { fieldSchemaOf, itemsOf } from "../schema/fields.ts";
+import { fieldSchemaOf, itemsOf } from "../../../api/structural/fields.ts";
 import { intOrString, isIntOrString } from "../schema/structural.ts";
 
 type Document = Record<string, unknown>;

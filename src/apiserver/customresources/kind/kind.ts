@@ -13,11 +13,11 @@ import { definedKind, type Kind } from "../../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { nameInCalicoGroup } from "../../../api/rules/calico-groups.ts";
 import { forbidden, methodNotAllowed, StatusError } from "../../../api/status.ts";
+import { fillDefaults, type Json } from "../../../api/structural/fields.ts";
+import { type CelRuleTree, compileRules } from "../../../api/structural/rules.ts";
 import { isQualifiedFinalizer } from "../../../api/validation/meta.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { someSchema } from "../definition/walk.ts";
-import { fillDefaults, type Json } from "../schema/fields.ts";
-import { type CelRuleTree, compileRules } from "../schema/rules.ts";
 import {
   calicoWriteStrategy,
   ignoredFieldWarnings,

@@ -3,8 +3,8 @@
 import { roundInt64 } from "../../../api/codec/exact.ts";
 import { isObject, type Mutable } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { isInt64 } from "../../../api/structural/formats.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
-import { isInt64 } from "../schema/formats.ts";
 
 type Object = Record<string, unknown>;
 

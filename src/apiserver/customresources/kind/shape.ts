@@ -8,8 +8,14 @@ import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_STRICT_ERRORS } from "../../../api/limits.ts";
 import { type MergeType, type Scalar, type StructType, untyped } from "../../../api/merge-type.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../../api/schema.ts";
+import {
+  dropNulls,
+  fieldSchemaOf,
+  itemsOf,
+  type Json,
+  prune,
+} from "../../../api/structural/fields.ts";
 import { someSchema } from "../definition/walk.ts";
-import { dropNulls, fieldSchemaOf, itemsOf, type Json, prune } from "../schema/fields.ts";
 import { buildOpenApiSchema } from "./document.ts";
 
 type Object = { [name: string]: Json };

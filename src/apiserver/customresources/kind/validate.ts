@@ -7,13 +7,13 @@ import type {
 } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
+import { checkSchema } from "../../../api/structural/check.ts";
+import type { Json } from "../../../api/structural/fields.ts";
+import { checkLists } from "../../../api/structural/lists.ts";
+import { type CelRuleTree, checkRules } from "../../../api/structural/rules.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { checkSchema } from "../schema/check.ts";
 import { passesFastValidation } from "../schema/compiled.ts";
 import { checkEmbedded } from "../schema/embedded.ts";
-import type { Json } from "../schema/fields.ts";
-import { checkLists } from "../schema/lists.ts";
-import { type CelRuleTree, checkRules } from "../schema/rules.ts";
 import { integerAt, parentError, textAt } from "./paths.ts";
 
 export interface CustomResourceValidators {

@@ -6,8 +6,6 @@ import type {
   JSONSchemaProps,
 } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import type { MutableObject } from "../../model/object.ts";
-import type { VersionConverter } from "../../registry/versions.ts";
 import {
   dropNulls,
   fillDefaults,
@@ -15,7 +13,9 @@ import {
   type Json,
   prune,
   prunedForStorage,
-} from "../schema/fields.ts";
+} from "../../../api/structural/fields.ts";
+import type { MutableObject } from "../../model/object.ts";
+import type { VersionConverter } from "../../registry/versions.ts";
 import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { checkSchema } from "../../../api/structural/check.ts";
+import { fieldSchemaOf, itemsOf, type Json } from "../../../api/structural/fields.ts";
+import { checkLists } from "../../../api/structural/lists.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { rounds, seeded } from "../../../testing/seed.ts";
-import { checkSchema } from "./check.ts";
 import { passesFastValidation } from "./compiled.ts";
 import { checkEmbedded } from "./embedded.ts";
-import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
-import { checkLists } from "./lists.ts";
 
 const random = seeded();
 const pick = <T>(values: readonly T[]): T => values[Math.floor(random() * values.length)]!;

@@ -7,13 +7,13 @@ import { runeCount } from "../../../api/cel/model/values.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { checkSchema } from "../../../api/structural/check.ts";
+import { itemsOf, type Json } from "../../../api/structural/fields.ts";
+import { enforcedFormat, hasFormat, isInRange, isInt64 } from "../../../api/structural/formats.ts";
+import { checkLists, identityOf } from "../../../api/structural/lists.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
-import { checkSchema } from "./check.ts";
 import { checkEmbedded } from "./embedded.ts";
-import { itemsOf, type Json } from "./fields.ts";
-import { enforcedFormat, hasFormat, isInRange, isInt64 } from "./formats.ts";
-import { checkLists, identityOf } from "./lists.ts";
 
 type Accepts = (value: Json) => boolean;
 

@@ -4,9 +4,9 @@ import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1035Label, pathSegment } from "../../../api/names.ts";
 import { parseApiVersion } from "../../../api/object.ts";
+import { fieldSchemaOf, itemsOf, type Json } from "../../../api/structural/fields.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateObjectMeta } from "../../../api/validation/meta.ts";
-import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 
 /** An embedded resource needs a valid apiVersion, kind and metadata. */
 export function checkEmbedded(

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { checkSchema } from "../../../api/structural/check.ts";
+import { dropNulls, fillDefaults, type Json, prune } from "../../../api/structural/fields.ts";
+import { checkLists } from "../../../api/structural/lists.ts";
+import { checkRules, compileRules } from "../../../api/structural/rules.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { baselineGates } from "../../../testing/default-version.ts";
-import { checkSchema } from "./check.ts";
-import { dropNulls, fillDefaults, type Json, prune } from "./fields.ts";
-import { checkLists } from "./lists.ts";
-import { checkRules, compileRules } from "./rules.ts";
 import { checkStructural } from "./structural.ts";
 
 const schema: JSONSchemaProps = {

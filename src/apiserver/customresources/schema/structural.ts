@@ -4,8 +4,8 @@ import { compileRegex } from "../../../api/cel/library/regex.ts";
 import { CelError } from "../../../api/cel/mod.ts";
 import { deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { itemsOf } from "../../../api/structural/fields.ts";
 import { ErrorList } from "../../../api/validation/errors.ts";
-import { itemsOf } from "./fields.ts";
 
 type Level = "root" | "item" | "field";
 

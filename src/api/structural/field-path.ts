@@ -1,5 +1,5 @@
 // Resolves the field paths of CEL rules and selectable fields, such as ".spec.items['a.b']".
-import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type { JSONSchemaProps } from "../gen/apiextensions/v1.ts";
 
 export interface ResolvedField {
   /** The path as it appears in errors. */

@@ -1,7 +1,8 @@
 // Checks that set and map lists have no duplicates.
-import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import type { Errors } from "../../../api/validation/errors.ts";
-import { stringifyJson } from "../../../platform/bigint-json.ts";
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
+import type { JSONSchemaProps } from "../gen/apiextensions/v1.ts";
+import type { Errors } from "../validation/errors.ts";
 import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 
 export function checkLists(

@@ -1,8 +1,8 @@
 // Pruning and defaulting of custom resources.
-import { copy, isObject } from "../../../api/equal.ts";
-import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { jsonSize, MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../../../api/limits.ts";
-import { entityTooLarge } from "../../../api/status.ts";
+import { copy, isObject } from "../equal.ts";
+import type { JSONSchemaProps } from "../gen/apiextensions/v1.ts";
+import { jsonSize, MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
+import { entityTooLarge } from "../status.ts";
 
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 

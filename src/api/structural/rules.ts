@@ -1,5 +1,6 @@
 // Compiles and evaluates a CRD's CEL validation rules (x-kubernetes-validations).
 
+import { Buffer } from "../../platform/buffer.ts";
 import {
   CelError,
   type CompiledExpression,
@@ -17,17 +18,16 @@ import {
   types,
   type Value,
   withTypeAndObjectMeta,
-} from "../../../api/cel/mod.ts";
-import { isObject } from "../../../api/equal.ts";
-import type { FeatureGates } from "../../../api/features/gates.ts";
-import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
-import type { FieldError } from "../../../api/status.ts";
-import { ErrorList, Errors } from "../../../api/validation/errors.ts";
-import { Buffer } from "../../../platform/buffer.ts";
-import { celMetrics, secondsSince } from "../../model/admission-metrics.ts";
+} from "../cel/mod.ts";
+import { isObject } from "../equal.ts";
+import type { FeatureGates } from "../features/gates.ts";
+import type { JSONSchemaProps, ValidationRule } from "../gen/apiextensions/v1.ts";
+import type { FieldError } from "../status.ts";
+import { ErrorList, Errors } from "../validation/errors.ts";
 import { type CorrelatedOldValue, correlateOldItems, isUnchanged } from "./check.ts";
 import { findField } from "./field-path.ts";
 import { itemsOf, type Json } from "./fields.ts";
+import { celMetrics } from "./metrics.ts";
 
 interface Rule {
   readonly rule: ValidationRule;
@@ -96,7 +96,7 @@ function compileRule(rule: ValidationRule, self: types.Type, options: RuleOption
   const message = rule.messageExpression
     ? compileExpression(rule.messageExpression, { ...options, variables })
     : undefined;
-  celMetrics.compilation.observe(secondsSince(started));
+  celMetrics.compilation.observe((performance.now() - started) / 1000);
   return { rule, compiled, ...(message && !("error" in message) && { message }) };
 }
 
@@ -124,7 +124,7 @@ export function checkRules(
   } catch (e) {
     if (!(e instanceof CostBudgetExhausted)) throw e;
   }
-  celMetrics.evaluation.observe(secondsSince(started));
+  celMetrics.evaluation.observe((performance.now() - started) / 1000);
   return { errors: run.errors.list, warnings: run.warnings };
 }
 

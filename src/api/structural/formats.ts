@@ -1,10 +1,10 @@
 // The "format" keyword, as upstream's strfmt implements it. Unknown formats are ignored.
-import { durationTerms } from "../../../api/cel/library/duration-terms.ts";
-import type { FeatureGates } from "../../../api/features/gates.ts";
-import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { dns1123Label, dns1123Subdomain } from "../../../api/names.ts";
-import { parseAddress } from "../../../api/rules/ip.ts";
-import { isRequestUri } from "../../../api/rules/url.ts";
+import { durationTerms } from "../cel/library/duration-terms.ts";
+import type { FeatureGates } from "../features/gates.ts";
+import type { JSONSchemaProps } from "../gen/apiextensions/v1.ts";
+import { dns1123Label, dns1123Subdomain } from "../names.ts";
+import { parseAddress } from "../rules/ip.ts";
+import { isRequestUri } from "../rules/url.ts";
 
 const matches = (pattern: RegExp) => (text: string) => pattern.test(text);
 const uuid = (version: string, variant = "[0-9a-f]") =>

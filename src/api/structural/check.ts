@@ -1,14 +1,14 @@
 // Validates a value against a CRD's schema, with the errors of kube-openapi. Validation ratchets:
 // an update may keep invalid values unchanged.
 
-import { compileRegex } from "../../../api/cel/library/regex.ts";
-import { runeCount } from "../../../api/cel/model/values.ts";
-import { deepEqual, isObject } from "../../../api/equal.ts";
-import type { FeatureGates } from "../../../api/features/gates.ts";
-import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { MAX_CAUSES } from "../../../api/status.ts";
-import type { Errors } from "../../../api/validation/errors.ts";
-import { stringifyJson } from "../../../platform/bigint-json.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
+import { compileRegex } from "../cel/library/regex.ts";
+import { runeCount } from "../cel/model/values.ts";
+import { deepEqual, isObject } from "../equal.ts";
+import type { FeatureGates } from "../features/gates.ts";
+import type { JSONSchemaProps } from "../gen/apiextensions/v1.ts";
+import { MAX_CAUSES } from "../status.ts";
+import type { Errors } from "../validation/errors.ts";
 import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 import { enforcedFormat, hasFormat, isInRange, isInt64 } from "./formats.ts";
 

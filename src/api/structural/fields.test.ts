@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { deepEqual } from "../../../api/equal.ts";
-import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { rounds } from "../../../testing/seed.ts";
+import { rounds } from "../../testing/seed.ts";
+import { deepEqual } from "../equal.ts";
+import type { JSONSchemaProps } from "../gen/apiextensions/v1.ts";
 import { dropNulls, fillDefaults, isNormalized, type Json, prune } from "./fields.ts";
 
 const names = fc.constantFrom("a", "b", "metadata");
