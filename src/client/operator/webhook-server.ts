@@ -13,6 +13,12 @@ import { CERTIFICATE_DIRECTORY, WEBHOOK_PORT } from "./layout.ts";
 /** A conversion gets all the objects of a list in one request. */
 const MAX_BODY_BYTES = 128 * 2 ** 20;
 
+/**
+ * In milliseconds. The API server keeps an idle connection for 90 s, and does not repeat a call that
+ * meets a closing one.
+ */
+const KEEP_ALIVE_TIMEOUT = 120_000;
+
 async function bodyOf(request: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
@@ -49,6 +55,7 @@ class WebhookServer {
   async #serve({ cert, key }: KeyPair): Promise<void> {
     if (this.#listening?.cert === cert) return;
     const server = createServer({ cert, key }, (...exchange) => void this.#answer(...exchange));
+    server.keepAliveTimeout = KEEP_ALIVE_TIMEOUT;
     this.#listening?.server.close();
     this.#listening = undefined;
     await once(server.listen(WEBHOOK_PORT), "listening");
