@@ -4,6 +4,8 @@
 // So that a program can still serialize what it has read, the object or list that holds such an
 // integer gets a hidden `toJSON`.
 import { deepFreeze, setKey } from "../api/equal.ts";
+import { jsonSize, MAX_BODY_BYTES } from "../api/limits.ts";
+import { entityTooLarge } from "../api/status.ts";
 import type { ApiTransport, Target, WatchOptions } from "../client/transport.ts";
 import { rawInteger } from "../platform/bigint-json.ts";
 
@@ -46,12 +48,23 @@ function asJson(given: unknown): unknown {
   return Object.fromEntries(members.map(([name, member]) => [name, asJson(member)]));
 }
 
-/** As over a socket, a Date becomes a string, and `undefined` in a patch removes nothing. */
+function bodyOf(given: unknown): object {
+  const body = asJson(given);
+  if (jsonSize(body, MAX_BODY_BYTES) > MAX_BODY_BYTES)
+    throw entityTooLarge(`limit is ${MAX_BODY_BYTES}`);
+  return body as object;
+}
+
+/**
+ * As over a socket, a Date becomes a string, `undefined` in a patch removes nothing, and a body has
+ * a limit.
+ */
 export const withJsonBodies = (transport: ApiTransport): ApiTransport => ({
   ...transport,
-  create: (target, object, options) => transport.create(target, asJson(object) as object, options),
-  update: (target, object, options) => transport.update(target, asJson(object) as object, options),
-  patch: (target, type, patch, options) => transport.patch(target, type, asJson(patch), options),
+  create: async (target, object, options) => transport.create(target, bodyOf(object), options),
+  update: async (target, object, options) => transport.update(target, bodyOf(object), options),
+  patch: async (target, type, patch, options) =>
+    transport.patch(target, type, bodyOf(patch), options),
 });
 
 export function withSerializableIntegers(transport: ApiTransport): ApiTransport {

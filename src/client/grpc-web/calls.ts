@@ -7,6 +7,7 @@ import { Deframer, prefix } from "../../rpc/grpc/framing.ts";
 import { errorOfTrailers } from "../../rpc/grpc/protocol.ts";
 import { Code } from "../../rpc/model/types.ts";
 import type { SendRequest } from "../model/requests.ts";
+import { messageOf } from "../model/requests.ts";
 import { type Method, status } from "./messages.ts";
 
 const GRPC_WEB = "application/grpc-web";
@@ -16,7 +17,12 @@ const TRAILERS_FLAG = 0x80;
 const MAX_MESSAGE_BYTES = 2 ** 30;
 
 export const statusErrorFrom = (decoded: Status): StatusError =>
-  new StatusError({ kind: "Status", apiVersion: "v1", ...decoded });
+  new StatusError({
+    kind: "Status",
+    apiVersion: "v1",
+    ...decoded,
+    message: decoded.message && messageOf(decoded.message),
+  });
 
 /** Splits the body of a response into its messages and its trailers. */
 class ResponseReader<Message> {

@@ -50,6 +50,10 @@ export class RequestDeadlines {
   }
 }
 
+/** The API server answers an unknown path with the page of Go's HTTP server, which client-go rewords. */
+export const messageOf = (text: string): string =>
+  text === "404 page not found" ? "the server could not find the requested resource" : text;
+
 /** Returns the server's Status, or builds one from a proxy's response. */
 export async function statusErrorOf(response: Response): Promise<StatusError> {
   const text = await response.text();
@@ -66,7 +70,9 @@ export async function statusErrorOf(response: Response): Promise<StatusError> {
     metadata: {},
     status: "Failure",
     message:
-      text.trim().slice(0, 2048) || response.statusText || `the server answered ${response.status}`,
+      messageOf(text.trim()).slice(0, 2048) ||
+      response.statusText ||
+      `the server answered ${response.status}`,
     reason: reasons[response.status] ?? "Unknown",
     code: response.status,
   } as Status);
