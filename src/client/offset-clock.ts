@@ -36,6 +36,18 @@ const MAX_BUSY_TURNS = 2000;
 const loopBackoff = { initial: 100, max: 30_000 };
 
 /**
+ * Another process, whose timers and requests an advance includes.
+ * @internal
+ */
+export interface Follower {
+  /**
+   * Lets it work, if it has something to do. Resolves with whether it had.
+   * @param remaining the milliseconds until the advance ends
+   */
+  catchUp(remaining: number): Promise<boolean>;
+}
+
+/**
  * A clock that runs in real time, and that a test can advance. Timers that fall due meanwhile run
  * in order.
  */
@@ -46,6 +58,7 @@ export class OffsetClock implements Clock {
   #busyTurns = 0;
   #isAdvancing = false;
   #advanceStart = 0;
+  #follower: Follower | undefined;
   /** Whether a timer has run since the clock last waited for the work to settle. */
   #hasFired = false;
   /** How often advances have run each loop's timers. */
@@ -132,23 +145,37 @@ export class OffsetClock implements Clock {
    * Advances the clock by `ms`, firing each due timer in order at its own time.
    * @param signal ends the advance at the time that it has reached
    */
-  async advance(ms: number, signal?: AbortSignal): Promise<void> {
+  advance(ms: number, signal?: AbortSignal): Promise<void> {
+    return this.advanceWith(undefined, ms, signal);
+  }
+
+  /** @internal */
+  async advanceWith(
+    follower: Follower | undefined,
+    ms: number,
+    signal?: AbortSignal,
+  ): Promise<void> {
     if (typeof ms !== "number" || ms === Number.POSITIVE_INFINITY)
       throw new TypeError(`advance takes milliseconds: got ${String(ms)}`);
     if (!(ms >= 0)) throw new RangeError(`time only goes forward: got ${ms} ms`);
     // Serialize the calls, so that concurrent steps add up.
-    const advanced = this.#advancing.then(() => this.#advance(ms, signal));
+    const advanced = this.#advancing.then(() => this.#advance(ms, signal, follower));
     this.#advancing = advanced.catch(() => undefined);
     return advanced;
   }
 
-  async #advance(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  async #advance(
+    ms: number,
+    signal: AbortSignal | undefined,
+    follower: Follower | undefined,
+  ): Promise<void> {
+    this.#follower = follower;
     this.#busyTurns = 0;
     this.#slowedLoops.clear();
     this.#isAdvancing = true;
     this.#advanceStart = this.now();
     try {
-      await this.#runTimers(ms, signal);
+      await this.runTimers(ms, signal);
     } finally {
       this.#isAdvancing = false;
       // Reschedule the remaining timers for the new offset.
@@ -159,23 +186,52 @@ export class OffsetClock implements Clock {
     }
   }
 
-  async #runTimers(ms: number, signal: AbortSignal | undefined): Promise<void> {
-    await this.#settle();
+  /** @internal */
+  protected async runTimers(ms: number, signal: AbortSignal | undefined): Promise<void> {
+    await this.#settle(() => ms);
     const end = this.elapsed() + ms;
+    const remaining = (): number => Math.max(0, end - this.elapsed());
     for (;;) {
       if (signal?.aborted) return;
       // Real time runs a skipped timer too, and the clock must not jump past its requests.
-      if (this.#hasFired) await this.#settle();
+      if (this.#hasFired) await this.#settle(remaining);
       const next = this.#next((pending) => this.#dueInAdvance(pending, end));
       if (!next || this.#dueInAdvance(next, end) > end) break;
       this.#offset += Math.max(0, this.#dueInAdvance(next, end) - this.elapsed());
       if (next.loop) this.#countRound(next.loop);
       this.#fire(next);
-      await this.#settle();
+      await this.#settle(remaining);
     }
-    this.#offset += Math.max(0, end - this.elapsed());
+    this.#offset += remaining();
+    if (this.#follower) await this.#settle(() => 0);
     for (const { loop, due } of this.#pendingTimers)
       if (loop && due < end) this.#slowedLoops.add(loop.name);
+  }
+
+  /**
+   * Follows the clock of another process. Outside of an advance, timers keep their real time.
+   * @internal
+   */
+  jumpTo(offset: number): void {
+    this.#offset = Math.max(this.#offset, offset);
+  }
+
+  /**
+   * As a follower, runs the timer that is due, and lets the work settle.
+   * @returns the milliseconds until the next timer
+   * @internal
+   */
+  protected async takeTurn(remaining: number): Promise<number | undefined> {
+    const now = this.elapsed();
+    const dueOf = (pending: PendingTimer): number => this.#dueInAdvance(pending, now + remaining);
+    const first = this.#next(dueOf);
+    if (first && dueOf(first) <= now) {
+      if (first.loop) this.#countRound(first.loop);
+      this.#fire(first);
+    }
+    await this.#awaitQuietTurns();
+    const next = this.#next(dueOf);
+    return next && dueOf(next) - this.elapsed();
   }
 
   #dueInAdvance({ due, loop, isIdle }: PendingTimer, end: number): number {
@@ -191,7 +247,12 @@ export class OffsetClock implements Clock {
     this.#slowedLoops.add(loop.name);
   }
 
-  async #settle(): Promise<void> {
+  async #settle(remaining: () => number): Promise<void> {
+    do await this.#settleOwnWork();
+    while (await this.#follower?.catchUp(remaining()));
+  }
+
+  async #settleOwnWork(): Promise<void> {
     this.#hasFired = false;
     for (let round = 0; round < MAX_ROUNDS; round++) {
       await this.#awaitQuietTurns();

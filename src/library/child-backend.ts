@@ -10,33 +10,32 @@ import { OffsetClock } from "../client/offset-clock.ts";
 import type { ApiTransport, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { Connection } from "./child-connection.ts";
-import type { Call, WebhookCall } from "./child-protocol.ts";
+import type { Call, ClockStep, Progress, WebhookCall } from "./child-protocol.ts";
 
-/** Advances the cluster's clock along with the timers of this process. */
+/** The cluster's clock leads each advance, and gives the timers of this process their turns. */
 class MirroredClock extends OffsetClock {
-  readonly #advanceChild: (ms: number) => Promise<void>;
+  readonly #connection: Connection;
+  readonly #cluster: number;
 
-  /**
-   * @param pendingRequests so that a timeout of this process does not overtake the child's response
-   */
-  constructor(
-    advanceChild: (ms: number) => Promise<void>,
-    pendingRequests: () => Promise<unknown> | undefined,
-  ) {
-    super(pendingRequests);
-    this.#advanceChild = advanceChild;
+  constructor(connection: Connection, cluster: number) {
+    super();
+    this.#connection = connection;
+    this.#cluster = cluster;
   }
 
-  /**
-   * Advances this clock to the time of `other` in the parent process only. The child process has
-   * already advanced the clone's clock.
-   */
-  catchUp(other: OffsetClock): Promise<void> {
-    return super.advance(Math.max(0, other.now() - this.now()));
-  }
-
-  override async advance(ms: number): Promise<void> {
-    await Promise.all([super.advance(ms), this.#advanceChild(ms)]);
+  protected override runTimers(ms: number, signal: AbortSignal | undefined): Promise<void> {
+    if (signal?.aborted) return Promise.resolve();
+    const cluster = this.#cluster;
+    const follow = (progress: Progress): void => {
+      const { offset, remaining } = (progress as { event: ClockStep }).event;
+      this.jumpTo(offset);
+      if (remaining === undefined) return;
+      void this.takeTurn(remaining)
+        .then((delay) => this.#connection.call({ method: "endTurn", args: [cluster, delay] }))
+        // The advance reports that the child has exited.
+        .catch(() => undefined);
+    };
+    return this.#connection.call({ cluster, method: "advance", args: [ms] }, follow, signal);
   }
 }
 
@@ -95,13 +94,7 @@ async function* stream<T>(
 }
 
 class ChildBackend implements Backend {
-  readonly clock = new MirroredClock(
-    (ms) => this.#call("advance", ms),
-    // Wait for a round trip, and not for the requests themselves, which an injected latency may
-    // hold until the clock advances.
-    () => (this.#requestsInFlight > 0 ? this.listFaults() : undefined),
-  );
-  #requestsInFlight = 0;
+  readonly clock: OffsetClock;
   readonly #connection: Connection;
   readonly #cluster: number;
   readonly #release: () => void;
@@ -110,20 +103,12 @@ class ChildBackend implements Backend {
   constructor(connection: Connection, cluster: number) {
     this.#connection = connection;
     this.#cluster = cluster;
+    this.clock = new MirroredClock(connection, cluster);
     this.#release = connection.keepAlive();
   }
 
   #call<T>(method: string, ...args: unknown[]): Promise<T> {
     return this.#connection.call({ cluster: this.#cluster, method, args });
-  }
-
-  async #request<T>(call: Call): Promise<T> {
-    this.#requestsInFlight++;
-    try {
-      return await this.#connection.call<T>(call);
-    } finally {
-      this.#requestsInFlight--;
-    }
   }
 
   transport(user: string, ...groups: string[]): ApiTransport {
@@ -136,7 +121,7 @@ class ChildBackend implements Backend {
     const forward =
       (method: keyof ApiTransport) =>
       <T>(...args: unknown[]) =>
-        this.#request<T>(callOf(method, args));
+        this.#connection.call<T>(callOf(method, args));
     return {
       get: forward("get"),
       list: forward("list"),
@@ -198,7 +183,7 @@ class ChildBackend implements Backend {
 
   async clone(): Promise<Backend> {
     const clone = new ChildBackend(this.#connection, await this.#call("clone"));
-    await clone.clock.catchUp(this.clock);
+    clone.clock.jumpTo(this.clock.offset);
     return clone;
   }
 

@@ -13,6 +13,7 @@ import {
   readMessages,
 } from "./child-protocol.ts";
 import { startBackend, startCheck } from "./in-process.ts";
+import { ParentFollower } from "./parent-follower.ts";
 
 const clusters = new Map<number, Backend>();
 /** The watches, logs and checks that are running, by the ID of their request. */
@@ -21,7 +22,17 @@ const cancelable = new Map<number, AbortController>();
 /** The watches and logs whose reader is behind. */
 const paused = new Map<number, PromiseWithResolvers<void>>();
 
-const send = (reply: Reply): void => void process.stdout.write(encode(reply));
+/** The parent as a follower of each cluster whose clock it is advancing. */
+const followers = new Map<number | undefined, ParentFollower>();
+/** The cluster of each running request. */
+const clusterOfRequest = new Map<number, number | undefined>();
+
+const write = (reply: Reply): void => void process.stdout.write(encode(reply));
+
+function send(reply: Reply): void {
+  followers.get(clusterOfRequest.get(reply.id))?.beforeMessage();
+  write(reply);
+}
 
 const invoke = (object: object, method: string, args: readonly unknown[]): unknown =>
   (object as Record<string, (...args: readonly unknown[]) => unknown>)[method]!(...args);
@@ -62,6 +73,20 @@ async function check(id: number, request: CheckRequest): Promise<unknown> {
   }
 }
 
+async function advance(id: number, cluster: number, ms: number): Promise<void> {
+  const { clock } = clusters.get(cluster)!;
+  const end = new AbortController();
+  using follower = new ParentFollower(clock, (event) => write({ id, event }));
+  cancelable.set(id, end);
+  followers.set(cluster, follower);
+  try {
+    await clock.advanceWith(follower, ms, end.signal);
+  } finally {
+    cancelable.delete(id);
+    followers.delete(cluster);
+  }
+}
+
 /** The webhook calls that wait for the parent's answer. */
 const webhookCalls = new Map<number, PromiseWithResolvers<string>>();
 let lastWebhookCall = 0;
@@ -98,6 +123,7 @@ function register(id: number, backend: Backend): number {
 async function perform(id: number, call: Call): Promise<unknown> {
   const { cluster, as, method, args } = call;
   if (method === "check") return check(id, args[0] as CheckRequest);
+  if (method === "endTurn") return followers.get(args[0] as number)?.endTurn(args[1] as number);
   if (cluster === undefined) return register(id, await startBackend(args[0] as ClusterOptions));
   const backend = clusters.get(cluster);
   if (!backend) throw new Error("the cluster is stopped");
@@ -107,7 +133,7 @@ async function perform(id: number, call: Call): Promise<unknown> {
       : invoke(backend.transport(...as), method, args);
   if (method === "serveWebhooks") return relayWebhooks(id, backend, args[0] as string);
   if (method === "answerWebhook") return answerWebhook(args[0] as number, args[1] as object);
-  if (method === "advance") return backend.clock.advance(args[0] as number);
+  if (method === "advance") return advance(id, cluster, args[0] as number);
   if (method === "clone") return register(id, await backend.clone());
   if (method === "stop") clusters.delete(cluster);
   return invoke(backend, method, args);
@@ -129,10 +155,13 @@ readMessages<Request>(process.stdin, ({ id, call, isPaused }) => {
     if (isPaused === undefined) cancelable.get(id)?.abort();
     return setPaused(id, isPaused === true);
   }
-  perform(id, call).then(
-    (value) => send({ id, value }),
-    (error: unknown) => send({ id, error: encodeError(error) }),
-  );
+  clusterOfRequest.set(id, call.cluster);
+  void perform(id, call)
+    .then(
+      (value) => send({ id, value }),
+      (error: unknown) => send({ id, error: encodeError(error) }),
+    )
+    .finally(() => clusterOfRequest.delete(id));
 });
 process.stdin.once("end", exit);
 process.once("SIGTERM", exit);

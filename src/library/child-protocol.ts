@@ -30,8 +30,15 @@ export interface WebhookCall {
   body: string;
 }
 
-/** The intermediate messages that a watch, a log or "serveWebhooks" sends before its final reply. */
-export type Progress = { opened: true } | { event: WatchEvent | string | WebhookCall };
+/** The cluster's clock has moved. With `remaining`, the program responds with "endTurn". */
+export interface ClockStep {
+  offset: number;
+  /** The milliseconds until the advance ends. */
+  remaining?: number;
+}
+
+/** The intermediate messages that a watch, a log, "serveWebhooks" or "advance" sends before its final reply. */
+export type Progress = { opened: true } | { event: WatchEvent | string | WebhookCall | ClockStep };
 export type Reply = { id: number } & (
   | Progress
   | { value: unknown }
