@@ -192,11 +192,22 @@ export class Client implements Disposable {
   named(name: string): Client {
     checkSurplus("named", arguments, 1);
     checkArgument("named", "name", name, "string");
-    const client = new Client(this.transport, name, this.namespace);
+    const client = this.#derived(name, this.namespace);
+    client.fieldManager = name;
+    return client;
+  }
+
+  /** @internal */
+  inNamespace(namespace: string): Client {
+    return namespace === this.namespace ? this : this.#derived(this.name, namespace);
+  }
+
+  #derived(name: string, namespace: string): Client {
+    const client = new Client(this.transport, name, namespace);
     client.environment = this.environment;
     client.podAccess = this.podAccess;
     client.installation = this.installation;
-    client.fieldManager = name;
+    client.fieldManager = this.fieldManager;
     return client;
   }
 

@@ -33,7 +33,7 @@ function refusalOf(review: unknown, message: string): object {
 
 /**
  * @param body a review, in JSON
- * @throws if it is not JSON
+ * @throws if it is not JSON, or if no operator runs, so that the failurePolicy applies
  */
 export async function answerWebhook(
   { name, webhooks }: Installation,
@@ -43,5 +43,6 @@ export async function answerWebhook(
   const webhook = [...webhooks].find((each) => each.path === path);
   const review = parseJson(body);
   const message = `no running operator of ${name} serves ${path}: deploy an image that has this webhook and every version of the CRD, with its own manifests`;
+  if (webhooks.size === 0) throw new Error(message);
   return stringifyJson(webhook ? await webhook.answer(review) : refusalOf(review, message));
 }

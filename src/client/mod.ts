@@ -34,6 +34,7 @@ export type {
   PartialObject,
   Stored,
 } from "./object-types.ts";
+export { checkConversions } from "./operator/check-conversions.ts";
 export type {
   AdmissionTools,
   CacheLimits,

@@ -3,7 +3,7 @@ import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
 import { type Client, type Operator, operate } from "../client/mod.ts";
 import { checkOperator, isPlain } from "../client/operator/definition.ts";
-import { hooksOf } from "../client/operator/layout.ts";
+import { isInWritePath } from "../client/operator/layout.ts";
 import { logger } from "../platform/log.ts";
 import { pollUntil } from "../platform/time/wait.ts";
 
@@ -38,7 +38,7 @@ export function checkDurableOperators(operators: readonly Operator<KubeObject>[]
       throw new TypeError(
         "DurableCluster: an operator cannot have a healthAddress, because a worker has no ports",
       );
-    if (isPlain(operator) && hooksOf(operator).length > 0)
+    if (isPlain(operator) && isInWritePath(operator))
       throw new TypeError("DurableCluster: an operator cannot have webhooks or several versions");
     if (!finalize) continue;
     // They share a client, and so its default finalizer.

@@ -7,12 +7,12 @@ import { serviceNameOf } from "../client/operator/layout.ts";
 // `operate` imports these on demand. A test's clock would not wait for them to load.
 import "../client/operator/admission.ts";
 import "../client/operator/controller.ts";
-import "../client/operator/conversion.ts";
+import "../client/operator/conversion-webhook.ts";
 import "../client/operator/conversion-failures.ts";
 import "../client/operator/shared-election.ts";
 import type { BaseBackend } from "./backend.ts";
 
-/** Creates the namespaces too. The Deployment is only validated, so that no pod stands for it. */
+/** The Deployment is only validated, so that no pod stands for it. */
 export async function install(
   { transport, name: fieldManager }: Client,
   backend: BaseBackend,
@@ -22,11 +22,6 @@ export async function install(
   const deployment = items.find(({ kind }) => kind === "Deployment");
   const { name, namespace } = deployment?.metadata ?? {};
   if (!name || !namespace) throw new TypeError("install: pass the result of manifestsOf");
-  const namespaces = [...new Set(items.flatMap(({ metadata }) => metadata.namespace ?? []))].map(
-    (each) => ({ apiVersion: "v1", kind: "Namespace", metadata: { name: each } }),
-  );
-  // A manager of its own leaves the labels that the test has applied.
-  await applyManifests(transport, namespaces, { fieldManager: `${fieldManager}-install` });
   const others = items.filter((item) => item !== deployment);
   await applyManifests(transport, others, { fieldManager });
   await applyManifests(transport, deployment!, { fieldManager, dryRun: true });

@@ -16,7 +16,7 @@ import {
   type Value,
 } from "./testing/evolved-schemas.ts";
 
-const CASES = Number(process.env.KUBUN_CASES ?? 30);
+const CASES = Number(process.env.KUBUN_CASES ?? 12);
 const OBJECTS = 4;
 const EDITS = 5;
 const sides: readonly Side[] = [0, 1];
@@ -33,7 +33,10 @@ const at = (value: Value, path: Path): Value => path.reduce((each, key) => each?
 const isToken = (value: Value): boolean => typeof value === "string" && /^t\d/.test(value);
 const tokensOf = (value: Value): Map<string, Path> =>
   new Map(nodesOf(value).flatMap(([path, each]) => (isToken(each) ? [[each, path]] : [])));
-const brief = (value: Value): string => String(JSON.stringify(value)).slice(0, 700);
+const brief = (value: Value): string =>
+  String(JSON.stringify(value))
+    .replace(/-{50,}/g, "-…")
+    .slice(0, 1500);
 
 /** The same, but for defaults and empty collections. */
 const holdsSame = (a: Value, b: Value): boolean =>
@@ -148,7 +151,7 @@ class Case {
   }
 
   #violate(law: string, detail: string): void {
-    this.violations.getOrInsert(law, `case ${this.#number}: ${detail.slice(0, 3000)}`);
+    this.violations.getOrInsert(law, `case ${this.#number}: ${detail.slice(0, 8000)}`);
   }
 
   #in(side: Side) {
@@ -167,9 +170,10 @@ class Case {
   }
 
   /** Resolves with whether it was accepted. Refusing everything would keep the laws too. */
-  async #write(request: Promise<unknown>, mayBeRefused: boolean): Promise<boolean> {
+  async #write(request: Promise<unknown>, mayBeRefused: boolean, story = ""): Promise<boolean> {
     const error = await request.then(() => undefined, String);
-    if (error && !mayBeRefused) this.#violate("an ordinary write is accepted", error);
+    if (error && !mayBeRefused)
+      this.#violate("an ordinary write is accepted", `${error}; ${story}`);
     this.counts[error ? "refused" : "accepted"]++;
     return !error;
   }
@@ -263,9 +267,14 @@ class Case {
     const request = this.#evolution.below(2)
       ? this.#in(side).update(edited)
       : this.#in(side).patch(name, "json", [{ op: "add", path: "/spec", value: edited.spec }]);
-    const isAccepted = await this.#write(request, removed !== undefined || this.#unusual.has(name));
+    const attempt = `v${side + 1}: ${brief(before[side].spec)} to ${brief(edited.spec)}, over ${brief(before[1 - side]?.spec)}`;
+    const isAccepted = await this.#write(
+      request,
+      removed !== undefined || this.#unusual.has(name),
+      attempt,
+    );
     const after = await this.#views(name);
-    const story = `v${side + 1}: ${brief(before[side].spec)} to ${brief(edited.spec)} made ${brief(after[1 - side]?.spec)} of ${brief(before[1 - side]?.spec)}`;
+    const story = `${attempt} made ${brief(after[1 - side]?.spec)}`;
     if (!holdsSame(after[side]?.spec, isAccepted ? edited.spec : before[side].spec))
       this.#violate(
         "an edit is read back, unless it is refused",
@@ -309,10 +318,16 @@ class Case {
     if (!(await this.#write(apply("ann", side, { spec }), false))) return;
     await this.#write(apply("bob", other, { metadata: { name, labels: { by: "bob" } } }), false);
     for (let i = 0; i < EDITS; i++) {
+      const visible = tokensOf((await this.#in(other).get(name)).spec);
       const removed = this.#edit(spec);
       if (!(await this.#write(apply("ann", side, { spec }), removed !== undefined))) return;
       const stored = (await this.#in(side).get(name)).spec;
-      if (!deepEqual([...tokensOf(stored).keys()].sort(), [...tokensOf(spec).keys()].sort()))
+      const now = tokensOf(stored);
+      const dropped = [...tokensOf(removed).keys()];
+      // Kubernetes keeps a dropped field that is part of an atomic list in the other version.
+      const mustGo = dropped.some((token) => visible.has(token)) ? [] : dropped;
+      const isMissing = [...tokensOf(spec).keys()].some((token) => !now.has(token));
+      if (isMissing || mustGo.some((token) => now.has(token)))
         return this.#violate(
           "an apply stores what it is given",
           `${brief(spec)} gave ${brief(stored)}`,

@@ -170,7 +170,8 @@ test("a reconcile that meets a webhook without pods is logged without a stack", 
 test("a mounted certificate is reloaded, and its CA replaces the old one after a while", async () => {
   await using cluster = await Cluster.start();
   const manifests = manifestsOf(operator, { ...options, certificateSecret: "issued" });
-  expect(JSON.stringify(manifests)).not.toContain('"secrets"');
+  const roles = manifests.items.filter(({ kind }) => kind?.endsWith("Role"));
+  expect(JSON.stringify(roles)).not.toContain('"secrets"');
   const client = await cluster.install(manifests);
   const dir = mkdtempSync(join(tmpdir(), "kubun-certificates-"));
   using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };

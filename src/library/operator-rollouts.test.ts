@@ -65,6 +65,9 @@ const guarded = (of: Collection): Any => ({ ...plain(of), validate() {} });
 const install = (cluster: Cluster, operator: Any) =>
   cluster.install(manifestsOf(operator, identity));
 
+const deploymentOf = (operator: Any) =>
+  manifestsOf(operator, identity).items.find(({ kind }) => kind === "Deployment") as Deployment;
+
 function startPod(client: Client, operator: Any) {
   const healthAddress = `127.0.0.1:${freePort()}`;
   void operate(client, { ...operator, healthAddress });
@@ -83,12 +86,12 @@ test("a pod that retires the stored version stays unready until the CRD follows"
   await using cluster = await Cluster.start();
   const client = await install(cluster, guarded(both()));
   const { items } = manifestsOf(guarded(alone), identity);
-  await cluster.apply({ apiVersion: "v1", kind: "List", items: items.slice(1, -1) } as never);
+  await cluster.apply(items.slice(1).filter(({ kind }) => kind !== "Deployment"));
   const expectAt = startPod(client, guarded(alone));
   await expectAt("/readyz", /^503 .* has v1, which this image cannot convert.*\(now v1\)/);
 
   // The Service still selects the pods that can convert.
-  const old = manifestsOf(guarded(both()), identity).items.at(-1) as Deployment;
+  const old = deploymentOf(guarded(both()));
   const service = items.find(({ kind }) => kind === "Service") as Service;
   expect(old.spec.template.metadata!.labels).toMatchObject(service.spec!.selector!);
 
@@ -161,11 +164,13 @@ test("an up that throws is reported, and holds a pod back only while another is 
   await cluster.in(v1).create({ metadata: { name: "a" }, spec: { mb: 13 } });
   const operator = plain(both({ unlucky: 13 }));
   const client = await install(cluster, operator);
-  await cluster.apply(manifestsOf(plain(v1), identity).items.at(-1)!);
+  await cluster.apply(deploymentOf(plain(v1)));
   await cluster.waitFor("apps/v1/Deployment", "caches", "Available", { namespace: "ops" });
   const expectAt = startPod(client, operator);
   await expectAt("/readyz", /^503 cannot convert default\/a to example.com\/v2: Error: unlucky/);
-  await expect(cluster.in(alone).list()).rejects.toThrow("whose up and down accept this object");
+  expect((await cluster.in(alone).list()).items).toMatchObject([
+    { metadata: { labels: { "operator.kubun.dev/conversion": "Failed" } } },
+  ]);
   await expectAt("/metrics", /^operator_conversion_failures_total\{.*\} [1-9]/m);
   await eventually(async () => expect(await eventsOf(cluster)).toContain("ConversionFailed"));
 

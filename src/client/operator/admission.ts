@@ -1,16 +1,26 @@
-// Answers AdmissionReviews with an operator's `validate` and `default`.
+// Answers an operator's AdmissionReviews.
 import { deepEqual, isObject } from "../../api/equal.ts";
-import type { AdmissionResponse, AdmissionReview } from "../../api/gen/admission/v1.ts";
-import type { KubeObject } from "../../api/object.ts";
+import type {
+  AdmissionRequest,
+  AdmissionResponse,
+  AdmissionReview,
+} from "../../api/gen/admission/v1.ts";
+import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 import type { Client } from "../client.ts";
+import { versionsOf } from "../custom-resource.ts";
 import type { Webhook } from "../installation.ts";
 import type { Stored } from "../object-types.ts";
 import { editable } from "../results.ts";
+import { convertedTo } from "./conversion.ts";
 import type { AdmissionTools, Operator } from "./definition.ts";
+import { type Hook, standInOf } from "./layout.ts";
 import { missingPermissionOf } from "./permissions.ts";
+import { isBookkeeping, lossProblemOf } from "./protection.ts";
+import { removalProblemOf } from "./removal.ts";
+import { writeOf } from "./scale.ts";
 
 type Verdict = Omit<AdmissionResponse, "uid">;
 
@@ -25,18 +35,10 @@ function patchBetween(before: unknown, after: unknown, path = ""): object[] {
   });
 }
 
-/**
- * Whether an update changes only what controllers keep in order. An object that is older than a
- * rule must still be able to lose its finalizers, and to move to a new version.
- */
-function isBookkeeping(object: KubeObject, old: KubeObject | undefined): boolean {
-  const ignored = { finalizers: [], ownerReferences: [], managedFields: [], resourceVersion: "" };
-  const content = (each: KubeObject): object => ({
-    ...each,
-    metadata: { ...each.metadata, ...ignored },
-  });
-  return old !== undefined && deepEqual(content(object), content(old));
-}
+const verdictFor = (problem: string | undefined): Verdict =>
+  problem
+    ? { allowed: false, status: { metadata: {}, code: 403, reason: "Forbidden", message: problem } }
+    : { allowed: true };
 
 async function validated(
   operator: Operator<KubeObject>,
@@ -45,13 +47,9 @@ async function validated(
 ): Promise<Verdict> {
   const result = await operator.validate!(object, tools);
   const problems = [result ?? []].flat().filter((problem) => problem !== "");
-  if (problems.length === 0) return { allowed: true };
   if (!problems.every((problem) => typeof problem === "string"))
     throw new TypeError("it must return nothing to accept the object, or strings that say why not");
-  return {
-    allowed: false,
-    status: { metadata: {}, code: 403, reason: "Forbidden", message: problems.join("; ") },
-  };
+  return verdictFor(problems.join("; "));
 }
 
 async function defaulted(
@@ -69,27 +67,50 @@ async function defaulted(
   return { allowed: true, patchType: "JSONPatch", patch: encoded };
 }
 
+async function verdictOf(
+  client: Client,
+  operator: Operator<KubeObject>,
+  hook: Hook,
+  request: AdmissionRequest,
+  warn: (message: string) => void,
+): Promise<Verdict> {
+  const { of } = operator;
+  if (hook === "remove") return verdictFor(await removalProblemOf(client, of));
+  const write = await writeOf(client, of, request);
+  if (hook === "protect") return verdictFor(lossProblemOf(of, write));
+  // The hook "protect" refuses a stand-in, and knows why.
+  if (isBookkeeping(write) || (versionsOf(of).length > 1 && standInOf(write.object)))
+    return { allowed: true };
+  const inOwnVersion = (object: KubeObject): KubeObject =>
+    request.resource.version === of.version ? object : convertedTo(of, object, apiVersion(of));
+  const isOldKnown = write.old && standInOf(write.old) !== "Failed";
+  const old = (isOldKnown ? inOwnVersion(write.old!) : undefined) as Stored<KubeObject> | undefined;
+  const tools: AdmissionTools<KubeObject> = { client, old, user: request.userInfo, warn };
+  return await (hook === "validate" ? validated : defaulted)(
+    operator,
+    inOwnVersion(write.object),
+    tools,
+  );
+}
+
 export const admissionWebhook =
-  (client: Client, operator: Operator<KubeObject>, hook: "validate" | "default"): Webhook =>
+  (client: Client, operator: Operator<KubeObject>, hook: Hook): Webhook =>
   async (review): Promise<AdmissionReview> => {
     const request = (review as AdmissionReview).request!;
-    const object = request.object as KubeObject;
-    const old = (request.oldObject ?? undefined) as Stored<KubeObject> | undefined;
     const warnings: string[] = [];
-    const tools: AdmissionTools<KubeObject> = {
-      client,
-      old,
-      user: request.userInfo,
-      warn: (message) => void warnings.push(message),
-    };
-    let verdict: Verdict = { allowed: true };
+    let verdict: Verdict;
     try {
-      if (!isBookkeeping(object, old))
-        verdict = await (hook === "validate" ? validated : defaulted)(operator, object, tools);
+      verdict = await verdictOf(
+        client,
+        operator,
+        hook,
+        request,
+        (message) => void warnings.push(message),
+      );
     } catch (error) {
       logger(client.name).error(`Failed to run ${hook}; denying the request`, error, {
         kind: operator.of.kind,
-        name: object.metadata.name,
+        name: request.name,
       });
       const cause = missingPermissionOf(error, client, operator) ?? error;
       verdict = {

@@ -7,6 +7,8 @@ export const kindOfHook = {
   convert: "apiextensions.k8s.io/v1/CustomResourceDefinition",
   default: "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration",
   validate: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",
+  protect: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",
+  remove: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",
 } as const satisfies Record<Hook, string>;
 
 /** A CRD or a webhook configuration. */

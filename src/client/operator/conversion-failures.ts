@@ -1,4 +1,4 @@
-// Reports the objects that an operator cannot convert. One of them fails every list of its kind.
+// Reports the objects that an operator cannot convert.
 import type { KubeObject } from "../../api/object.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";

@@ -1,221 +1,217 @@
 // Converts objects between the versions of a `customResource`. What the other version cannot
-// express is kept in annotations, so that a client of that version does not erase it.
+// express is kept in an annotation, so that a client of that version does not erase it.
 
-import { parseJson } from "../../api/codec/exact.ts";
 import { deepEqual, isObject } from "../../api/equal.ts";
-import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
-import { fnv32a } from "../../api/rules/hash.ts";
+import { MAX_ANNOTATIONS_BYTES } from "../../api/validation/meta.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { type Convert, type Version, versionsOf } from "../custom-resource.ts";
-import type { Webhook } from "../installation.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
-import { commonPart, completed } from "./partial-objects.ts";
+import { annotationsFor, isKeyOf, type Loss, lossesOf, savedLosses, sizeOf } from "./losses.ts";
+import { commonPart, completed, withEmptied } from "./partial-objects.ts";
+import { HiddenPartError, type Judge, restored } from "./restore.ts";
+import { asJson, type Content, problemsOf, pruned, withDefaults } from "./schema-fit.ts";
 
-const MAX_DEPTH = 100;
+export type Resource = KubeObject & Content;
 
-type Content = { spec?: unknown; status?: unknown };
-type Resource = KubeObject & Content;
+export class ConversionError extends Error {
+  /** The result, if only its annotations are too large. They are left out. */
+  readonly readable: Resource | undefined;
 
-/** A field that a round trip changes. Without a value, the round trip adds it. */
-export interface Loss {
-  path: string[];
-  value?: unknown;
-  /** How many of the field's nearest parents the round trip drops too. */
-  parents?: number;
-}
-
-/** Each field has its own annotation, so that server-side apply can remove one and keep another. */
-const prefixOf = ({ name }: Version): string => `operator.kubun.dev/${name}.`;
-
-/** Drops the fields that the schema lacks, as the API server does with a conversion's result. */
-function pruned(value: unknown, schema: JSONSchemaProps | undefined): unknown {
-  if (!schema || schema["x-kubernetes-preserve-unknown-fields"]) return value;
-  if (Array.isArray(value))
-    return value.map((item) => pruned(item, schema.items as JSONSchemaProps));
-  if (!isObject(value)) return value;
-  const { properties = {}, additionalProperties } = schema;
-  return Object.fromEntries(
-    Object.entries(value).flatMap(([name, member]) => {
-      const inner = Object.hasOwn(properties, name) ? properties[name] : additionalProperties;
-      return inner && member !== undefined
-        ? [[name, pruned(member, inner as JSONSchemaProps)]]
-        : [];
-    }),
-  );
-}
-
-function called(convert: Convert, object: Resource, to: Version): Content {
-  const result = convert(editable(object));
-  if (!isObject(result?.spec))
-    throw new TypeError("up and down must return { spec }, and cannot be async");
-  const { conditions } = (object.status ?? {}) as { conditions?: unknown };
-  const status = result.status ? { conditions, ...result.status } : object.status;
-  return pruned({ spec: result.spec, status }, to.schema) as Content;
-}
-
-function convertedContent(object: Resource, convert: Convert, from: Version, to: Version): Content {
-  const first = completed(object, from.schema, 0) as Resource;
-  if (deepEqual(first, object)) return called(convert, object, to);
-  const second = completed(object, from.schema, 1) as Resource;
-  try {
-    return commonPart(called(convert, first, to), called(convert, second, to)) ?? {};
-  } catch {
-    // The function has refused a placeholder. The fields that both versions have remain.
-    return pruned({ spec: object.spec, status: object.status }, to.schema) as Content;
+  constructor(message: string, cause: unknown, readable?: Resource) {
+    super(message, { cause });
+    this.readable = readable;
   }
 }
 
-function converted(object: Resource, convert: Convert, from: Version, to: Version): Resource {
-  const { spec: _spec, status: _status, ...rest } = object;
-  const apiVersion = `${parseApiVersion(object.apiVersion!).group}/${to.name}`;
-  return { ...rest, apiVersion, ...convertedContent(object, convert, from, to) };
+/** One of `up` and `down`. */
+interface Leg {
+  readonly from: Version;
+  readonly to: Version;
+  readonly convert: Convert;
 }
 
-/** Only leaves, so that a field has the same annotation whichever others the object has. */
-function lossesOf(value: unknown, became: unknown, path: string[], parents = 0): Loss[] {
-  if (deepEqual(value, became)) return [];
-  const names = isObject(value) ? Object.keys({ ...value, ...(isObject(became) && became) }) : [];
-  if (names.length === 0) return [{ path, value, ...(parents > 0 && { parents }) }];
-  return names.flatMap((name) =>
-    lossesOf(
-      Object(value)[name],
-      isObject(became) ? became[name] : undefined,
-      [...path, name],
-      isObject(became) ? 0 : parents + 1,
-    ),
-  );
+function withContent(object: Resource, content: Content, { name }: Version): Resource {
+  const { spec: _spec, status: _status, apiVersion, ...rest } = object;
+  return { ...rest, apiVersion: `${parseApiVersion(apiVersion!).group}/${name}`, ...content };
 }
 
-/** A copy with the field's earlier value, unless its parent was removed in the other version. */
-export function withRestored(parent: unknown, loss: Loss): unknown {
-  const [name, ...path] = loss.path;
-  if (name === undefined) return loss.value;
-  const fields = parent ?? (path.length < (loss.parents ?? 0) ? {} : undefined);
-  if (!isObject(fields)) return parent;
-  const { [name]: member, ...others } = fields;
-  const restored = withRestored(Object.hasOwn(fields, name) ? member : undefined, {
-    ...loss,
-    path,
-  });
-  return restored === undefined ? others : { ...others, [name]: restored };
-}
+/** A leg, for the contents that one object has or could have. */
+class Direction {
+  readonly #leg: Leg;
+  /** The object without its content. */
+  readonly #envelope: Resource;
+  readonly #isPartial: boolean;
 
-// Users can edit the annotation, and a conversion that fails would block every list.
-export function succeeds(check: () => boolean): boolean {
-  try {
-    return check();
-  } catch {
-    return false;
+  constructor(leg: Leg, object: Resource, isPartial: boolean) {
+    this.#leg = leg;
+    this.#envelope = withContent(object, {}, leg.from);
+    this.#isPartial = isPartial;
   }
-}
 
-function lossIn(text: string): Loss[] {
-  const isLoss = (): boolean => {
-    const { path } = parseJson(text) as Loss;
-    return (
-      Array.isArray(path) &&
-      path.length <= MAX_DEPTH &&
-      (path[0] === "spec" || path[0] === "status")
+  /** In a partial object, a default would hide from server-side apply that a field is gone. */
+  normalized(content: Content): Content {
+    const known = pruned(content, this.#leg.to.schema);
+    return this.#isPartial ? known : withDefaults(known, this.#leg.to.schema);
+  }
+
+  problemsOf(content: Content): string[] {
+    return problemsOf(content, this.#leg.to.schema, this.#isPartial);
+  }
+
+  #converted(content: Content): Content {
+    const first = completed(content, this.#leg.from.schema, 0) as Content;
+    if (deepEqual(first, content)) return this.#call(content);
+    const second = completed(content, this.#leg.from.schema, 1) as Content;
+    try {
+      return commonPart(this.#call(first), this.#call(second)) ?? {};
+    } catch {
+      // The function has refused a placeholder. The fields that both versions have remain.
+      return pruned(content, this.#leg.to.schema);
+    }
+  }
+
+  apply(content: Content): Content {
+    return this.normalized(this.#converted(content));
+  }
+
+  #call(content: Content): Content {
+    const result = this.#leg.convert(
+      withContent(editable(this.#envelope), asJson(content) as Content, this.#leg.from),
     );
-  };
-  return succeeds(isLoss) ? [parseJson(text) as Loss] : [];
+    if (!isObject(result?.spec))
+      throw new TypeError("up and down must return { spec }, and cannot be async");
+    const { conditions } = (content.status ?? {}) as { conditions?: unknown };
+    const status = result.status ? { conditions, ...result.status } : content.status;
+    return pruned({ spec: result.spec, status }, this.#leg.to.schema);
+  }
 }
 
-/** The fields of this version that the object keeps in annotations. */
-export const savedLosses = ({ metadata }: KubeObject, version: Version): Loss[] =>
-  Object.entries(metadata.annotations ?? {}).flatMap(([key, text]) =>
-    key.startsWith(prefixOf(version)) ? lossIn(text) : [],
+/** A list that is filtered to nothing says the same as none. */
+function withoutEmptyLists(value: unknown): unknown {
+  if (Array.isArray(value)) return value.length > 0 ? value.map(withoutEmptyLists) : undefined;
+  if (!isObject(value)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, member]) => [name, withoutEmptyLists(member)]),
   );
+}
 
+function judgeOf(content: Content, result: Content, there: Direction, back: Direction): Judge {
+  const views = [content, back.apply(result)].map(withoutEmptyLists);
+  const known = new Set(there.problemsOf(result));
+  return {
+    roundTrip: (candidate) => there.apply(back.apply(there.normalized(candidate))),
+    showsEdit(candidate) {
+      try {
+        const view = withoutEmptyLists(back.apply(there.normalized(candidate)));
+        return views.some((each) => deepEqual(each, view));
+      } catch {
+        // The function has refused this mixture, and another may do.
+        return false;
+      }
+    },
+    problemOf: (candidate) =>
+      there.problemsOf(there.normalized(candidate)).find((problem) => !known.has(problem)),
+  };
+}
+
+/** The result of one conversion, and what the next one back must restore. */
 function step(
   object: Resource,
-  from: Version,
-  to: Version,
-  there: Convert,
-  back: Convert,
-): Resource {
-  const entries = Object.entries(object.metadata.annotations ?? {});
-  let result = converted(object, there, from, to);
-  const returned = converted(result, back, to, from);
-  // An edit in the other version wins, so only what that version cannot see is restored.
-  const restore = (losses: readonly Loss[]): boolean => {
-    const restored = losses.reduce<unknown>(withRestored, result) as Resource;
-    const isUnseen = succeeds(() => deepEqual(converted(restored, back, to, from), returned));
-    if (isUnseen) result = restored;
-    return isUnseen;
-  };
-  const losses = savedLosses(object, to);
-  if (losses.length > 0 && !restore(losses)) for (const loss of losses) restore([loss]);
-  const annotations = Object.fromEntries(
-    entries.filter(([key]) => !key.startsWith(prefixOf(to)) && !key.startsWith(prefixOf(from))),
-  );
-  for (const part of ["spec", "status"] as const)
-    for (const loss of lossesOf(object[part], returned[part], [part]))
-      annotations[prefixOf(from) + fnv32a(JSON.stringify(loss.path)).toString(16)] =
-        stringifyJson(loss);
-  const { annotations: _, ...metadata } = object.metadata;
-  const hasAnnotations = Object.keys(annotations).length > 0;
-  return { ...result, metadata: hasAnnotations ? { ...metadata, annotations } : metadata };
+  saved: readonly Loss[],
+  [leg, reverse]: readonly [Leg, Leg],
+): { content: Content; losses: Loss[] } {
+  const given = pruned(withEmptied(object, leg.from.schema) as Content, leg.from.schema);
+  const isPartial = !deepEqual(completed(given, leg.from.schema, 0), given);
+  const there = new Direction(leg, object, isPartial);
+  const back = new Direction(reverse, object, isPartial);
+  let content = there.apply(given);
+  if (saved.length > 0)
+    content = there.normalized(restored(content, saved, judgeOf(given, content, there, back)));
+  const [problem] = there.problemsOf(content);
+  // An object that is older than its own version's rules stays usable.
+  if (problem && problemsOf(given, leg.from.schema).length === 0)
+    throw new Error(`${leg.to.name} does not allow the result: ${problem}`);
+  return { content, losses: lossesOf(given, back.apply(content)) };
 }
 
-class UnknownVersion extends Error {}
-
-/** @param versions newest first */
-function convertObject(versions: readonly Version[], object: Resource, to: string): Resource {
+/** The conversions that lead from the object's version to another, each with its reverse. */
+function routeOf(of: Collection, object: Resource, to: string): [Leg, Leg][] {
+  const versions = versionsOf(of);
   const [start, end] = [object.apiVersion!, to].map((apiVersion) => {
     const index = versions.findIndex(({ name }) => name === parseApiVersion(apiVersion).version);
-    if (index < 0) throw new UnknownVersion(`this operator does not know ${apiVersion}`);
-    return index;
+    if (index >= 0) return index;
+    throw new Error(
+      `this operator does not know ${apiVersion}: deploy an image that has every version of the CRD`,
+    );
   }) as [number, number];
+  const pairs = versions.slice(1).map((older, i) => ({
+    up: { from: older, to: versions[i]!, convert: older.up! },
+    down: { from: versions[i]!, to: older, convert: older.down! },
+  }));
+  return start < end
+    ? pairs.slice(start, end).map(({ up, down }) => [down, up])
+    : pairs
+        .slice(end, start)
+        .reverse()
+        .map(({ up, down }) => [up, down]);
+}
+
+/** Whether server-side apply may remove a field of this version. */
+const isAppliedAs = ({ metadata }: KubeObject, { name }: Version): boolean =>
+  (metadata.managedFields ?? []).some(
+    ({ operation, apiVersion = "" }) =>
+      operation === "Apply" && parseApiVersion(apiVersion).version === name,
+  );
+
+function withAnnotations(object: Resource, annotations: Record<string, string>): Resource {
+  const { annotations: _, ...metadata } = object.metadata;
+  const hasAny = Object.keys(annotations).length > 0;
+  return { ...object, metadata: hasAny ? { ...metadata, annotations } : metadata };
+}
+
+function largestOf(losses: readonly Loss[]): string {
+  const sizes = losses.map(({ value }) => stringifyJson(value ?? null).length);
+  return losses[sizes.indexOf(sizes.reduce((a, b) => Math.max(a, b)))]!.path.join(".");
+}
+
+/**
+ * @throws ConversionError that names the object, the cause and the remedy, and Error for a version
+ *   that the operator does not know
+ */
+export function convertedTo(of: Collection, object: Resource, apiVersion: string): Resource {
+  const failure = `cannot convert ${keyOf(object)} to ${apiVersion}`;
+  const { version } = parseApiVersion(object.apiVersion!);
   let result = object;
-  for (let i = start; i < end; i++) {
-    const older = versions[i + 1]!;
-    result = step(result, versions[i]!, older, older.down!, older.up!);
-  }
-  for (let i = start; i > end; i--) {
-    const older = versions[i]!;
-    result = step(result, older, versions[i - 1]!, older.up!, older.down!);
-  }
-  return result;
-}
-
-/** @throws Error that names the object, the cause and the remedy */
-export function convertedTo(of: Collection, object: KubeObject, apiVersion: string): KubeObject {
-  try {
-    return convertObject(versionsOf(of), object, apiVersion);
-  } catch (cause) {
-    const reason =
-      cause instanceof UnknownVersion
-        ? `${cause.message}: deploy an image that has every version of the CRD`
-        : `${cause}; deploy an image whose up and down accept this object`;
-    throw new Error(`cannot convert ${keyOf(object)} to ${apiVersion}: ${reason}`, { cause });
-  }
-}
-
-interface ConversionReview {
-  request: { uid: string; desiredAPIVersion: string; objects: Resource[] };
-}
-
-export const conversionWebhook =
-  (of: Collection, onFailure: (object: KubeObject, error: Error) => void): Webhook =>
-  async (review) => {
-    const { uid, desiredAPIVersion, objects } = (review as ConversionReview).request;
-    const answer = (response: object): object => ({
-      apiVersion: "apiextensions.k8s.io/v1",
-      kind: "ConversionReview",
-      response: { uid, ...response },
-    });
-    const convertedObjects: Resource[] = [];
-    for (const object of objects) {
-      try {
-        convertedObjects.push(convertedTo(of, object, desiredAPIVersion));
-      } catch (error) {
-        onFailure(object, error as Error);
-        const { message } = error as Error;
-        return answer({ result: { status: "Failure", message } });
-      }
+  let annotations = object.metadata.annotations ?? {};
+  const allLosses: Loss[][] = [];
+  for (const legs of routeOf(of, object, apiVersion)) {
+    const [{ from, to }] = legs;
+    try {
+      const { content, losses } = step(result, savedLosses(annotations, to), legs);
+      const others = Object.fromEntries(
+        Object.entries(annotations).filter(([key]) => !isKeyOf(key, to) && !isKeyOf(key, from)),
+      );
+      const room = isAppliedAs(object, from) ? MAX_ANNOTATIONS_BYTES - sizeOf(others) : undefined;
+      annotations = { ...others, ...annotationsFor(losses, from, room) };
+      allLosses.push(losses);
+      result = withContent(result, content, to);
+    } catch (cause) {
+      const isOfEdit = cause instanceof HiddenPartError;
+      const reason = isOfEdit ? cause.message : cause;
+      const remedy = isOfEdit
+        ? `make the change as ${to.name}`
+        : "change the object, or deploy an image whose up and down accept this object";
+      throw new ConversionError(`${failure}: ${reason}; ${remedy}`, cause);
     }
-    return answer({ result: { status: "Success" }, convertedObjects });
-  };
+  }
+  const size = sizeOf(annotations);
+  if (size <= MAX_ANNOTATIONS_BYTES || allLosses.flat().length === 0)
+    return withAnnotations(result, annotations);
+  throw new ConversionError(
+    `${failure}: with the fields that this version lacks, its annotations would have ${size} bytes, and the limit is ${MAX_ANNOTATIONS_BYTES}; patch it as ${version} to shrink ${largestOf(allLosses.flat())}`,
+    undefined,
+    withAnnotations(result, object.metadata.annotations ?? {}),
+  );
+}

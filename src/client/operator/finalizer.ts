@@ -6,17 +6,17 @@ import { isConflict } from "../../api/status.ts";
 import type { Client } from "../client.ts";
 import type { Stored } from "../object-types.ts";
 import type { Collection } from "../resources.ts";
+import { KEY_PREFIX } from "./layout.ts";
 
-const PREFIX = "operator.kubun.dev/";
 const VALID_NAME = /^[a-z\d]([\w.-]{0,61}[a-z\d])?$/i;
 
 /** Objects store this, so the result for a name must never change. */
 export function defaultFinalizer(clientName: string): string {
   // What follows a slash in a User-Agent is a version.
   const name = clientName.replace(/\/v?\d.*/, "");
-  if (VALID_NAME.test(name)) return `${PREFIX}${name}`;
+  if (VALID_NAME.test(name)) return `${KEY_PREFIX}${name}`;
   const words = name.slice(0, 50).match(/[a-z\d]+/gi) ?? [];
-  return `${PREFIX}${[...words, fnv32a(name).toString(16)].join("-")}`;
+  return `${KEY_PREFIX}${[...words, fnv32a(name).toString(16)].join("-")}`;
 }
 
 interface ManagedFields {
@@ -79,7 +79,7 @@ export class Finalizer<T extends KubeObject> {
   }
 
   #isDefault(name: string): boolean {
-    return name.startsWith(PREFIX) || name === this.#shared;
+    return name.startsWith(KEY_PREFIX) || name === this.#shared;
   }
 
   #isOwn(name: string, object: KubeObject): boolean {

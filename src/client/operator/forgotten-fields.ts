@@ -6,9 +6,10 @@ import type { KubeObject } from "../../api/object.ts";
 import { type Version, versionsOf } from "../custom-resource.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
-import { convertedTo, type Loss, savedLosses, succeeds, withRestored } from "./conversion.ts";
+import { convertedTo } from "./conversion.ts";
+import { type Loss, savedLosses, setValueAt, valueAt } from "./losses.ts";
 
-/** Bounds the calls of `down` for one value, because a spec can embed a whole pod. */
+/** Bounds the values that are probed, and the calls of `down` for each: a spec can embed a whole pod. */
 const MAX_PROBES = 50;
 
 type Schema = JSONSchemaProps | undefined;
@@ -16,8 +17,22 @@ type Schema = JSONSchemaProps | undefined;
 const memberOf = (schema: Schema, name: string): Schema =>
   (schema?.properties?.[name] ?? schema?.items ?? schema?.additionalProperties) as Schema;
 
-const valueAt = (object: unknown, path: readonly string[]): unknown =>
-  path.reduce((value, name) => Object(value)[name], object);
+/** Users can edit an annotation, and a conversion that throws is reported when it is asked for. */
+function succeeds(check: () => boolean): boolean {
+  try {
+    return check();
+  } catch {
+    return false;
+  }
+}
+
+/** A loss for each field of an object, because each may have moved elsewhere. */
+const fieldsOf = ({ path, value }: Loss): Loss[] =>
+  isObject(value) && Object.keys(value).length > 0
+    ? Object.entries(value).flatMap(([name, member]) =>
+        fieldsOf({ path: [...path, name], value: member }),
+      )
+    : [{ path, value }];
 
 function accepts(schema: Schema, value: unknown): boolean {
   if (!schema || (schema.enum && !schema.enum.includes(value))) return false;
@@ -66,14 +81,24 @@ function hasMoved({ path, value }: Loss, object: KubeObject, from: Version, to: 
     !comesBack(object) &&
     vacancies(value, valueAt(object, [part]), memberOf(to.schema, part), [part])
       .slice(0, MAX_PROBES)
-      .some((place) => comesBack(withRestored(object, { path: place, value })))
+      .some((place) => {
+        const candidate = editable(object);
+        setValueAt(candidate, place, value);
+        return comesBack(candidate);
+      })
   );
 }
 
-function forgottenPaths(loss: Loss, object: KubeObject, from: Version, to: Version): string[][] {
+function forgottenPaths(
+  loss: Loss,
+  object: KubeObject,
+  from: Version,
+  to: Version,
+  probes: boolean,
+): string[][] {
   const { path, value } = loss;
   const same = missingLeaves(value, valueAt(object, path), path.reduce(memberOf, to.schema), path);
-  return same.length === 0 && hasMoved(loss, object, from, to) ? [path] : same;
+  return same.length === 0 && probes && hasMoved(loss, object, from, to) ? [path] : same;
 }
 
 /** What to tell the author, if an `up` has forgotten a field of this object of the newest version. */
@@ -81,14 +106,15 @@ export function forgottenFieldsOf(of: Collection, object: KubeObject): string | 
   const versions = versionsOf(of);
   for (const [i, from] of versions.slice(1).entries()) {
     const to = versions[i]!;
-    const losses = savedLosses(object, from);
     let paths: string[][] = [];
-    // A conversion that throws is reported when the API server asks for it.
     succeeds(() => {
+      const losses = savedLosses(object.metadata.annotations ?? {}, from).flatMap(fieldsOf);
       if (losses.length === 0) return true;
       const newest = { ...object, apiVersion: `${of.group}/${of.version}` };
       const converted = convertedTo(of, newest, `${of.group}/${to.name}`);
-      paths = losses.flatMap((loss) => forgottenPaths(loss, converted, from, to));
+      paths = losses.flatMap((loss, i) =>
+        forgottenPaths(loss, converted, from, to, i < MAX_PROBES),
+      );
       return true;
     });
     if (paths.length > 0)

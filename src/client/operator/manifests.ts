@@ -1,5 +1,4 @@
 // The objects that install an operator in a cluster.
-import type { MutatingWebhook } from "../../api/gen/admissionregistration/v1.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import type { Deployment } from "../../api/gen/apps/v1.ts";
 import type { Container, ResourceRequirements, Service } from "../../api/gen/core/v1.ts";
@@ -15,16 +14,20 @@ import {
   CERTIFICATE_DIRECTORY,
   clusterNameOf,
   HEALTH_ADDRESS,
-  type Hook,
   hooksOf,
   type Identity,
+  INSTALLATION_LABEL,
   INSTALLATION_VARIABLE,
+  isOwnHook,
+  KEY_PREFIX,
   MOUNTED_VARIABLE,
   pathOf,
   serviceNameOf,
   WEBHOOK_PORT,
 } from "./layout.ts";
+import { namespacePolicyOf, namespacesOf } from "./namespaces.ts";
 import { rulesByNamespace } from "./permissions.ts";
+import { clientConfigOf, configurationsOf } from "./webhook-configurations.ts";
 
 /** The options of `manifestsOf`. */
 export interface OperatorManifestOptions {
@@ -32,8 +35,10 @@ export interface OperatorManifestOptions {
   name: string;
   /** An image whose command runs the operator. */
   image: string;
-  /** Default "default". It must exist. */
+  /** Default "default". */
   namespace?: string;
+  /** With false, the manifests have no Namespace objects, and the namespaces must exist. */
+  createNamespace?: boolean;
   /** Default 1. One replica reconciles, and all of them serve the webhooks. */
   replicas?: number;
   resources?: ResourceRequirements;
@@ -57,6 +62,7 @@ const optionRules = (): OptionRules<OperatorManifestOptions> => ({
     name: "string",
     image: "string",
     namespace: "string",
+    createNamespace: "boolean",
     replicas: "number",
     resources: "object",
     env: "object",
@@ -83,20 +89,13 @@ function checkOperators(operators: Operators): void {
   if (operators.length === 0) throw new TypeError("manifestsOf: pass at least one operator");
   for (const operator of operators) checkDeployable(operator);
   const paths = operators.flatMap((operator) =>
-    hooksOf(operator).flatMap((hook) => (hook === "convert" ? [] : pathOf(operator, hook))),
+    hooksOf(operator)
+      .filter(isOwnHook)
+      .map((hook) => pathOf(operator, hook)),
   );
   const repeated = paths.find((path, i) => paths.indexOf(path) < i);
   if (repeated) throw new TypeError(`manifestsOf: two operators have the webhook ${repeated}`);
 }
-
-const clientConfigOf = (operator: Operator<KubeObject>, hook: Hook, settings: Settings) => ({
-  service: {
-    namespace: settings.namespace,
-    name: serviceNameOf(settings),
-    path: pathOf(operator, hook),
-    port: 443,
-  },
-});
 
 /** The CRDs of the kinds that are reconciled or owned. Watched kinds belong to other programs. */
 function definitionsOf(operators: Operators, settings: Settings): CustomResourceDefinition[] {
@@ -114,12 +113,12 @@ function definitionsOf(operators: Operators, settings: Settings): CustomResource
   return [...definitions.values()];
 }
 
-function roleAndBinding(scope: string, rules: PolicyRule[], settings: Settings): object[] {
+function roleAndBinding(scope: string, rules: PolicyRule[], settings: Settings): KubeObject[] {
   const { name, namespace } = settings;
   const apiGroup = "rbac.authorization.k8s.io";
   const kind = scope ? "Role" : "ClusterRole";
   const metadata = { name: clusterNameOf(settings), ...(scope && { namespace: scope }) };
-  return [
+  const objects = [
     { apiVersion: `${apiGroup}/v1`, kind, metadata, rules },
     {
       apiVersion: `${apiGroup}/v1`,
@@ -129,58 +128,8 @@ function roleAndBinding(scope: string, rules: PolicyRule[], settings: Settings):
       subjects: [{ kind: "ServiceAccount", name, namespace }],
     },
   ];
+  return objects;
 }
-
-/** The operator must be able to start, and the cluster to run, while its webhooks are down. */
-function exemptionsOf({ of }: Operator<KubeObject>, { name, namespace }: Settings): object[] {
-  if (!of.namespaced || (of.group.includes(".") && !of.group.endsWith(".k8s.io"))) return [];
-  const isOwn = (field: string): string =>
-    `has(object.metadata.${field}) && (object.metadata.${field} + '-').startsWith('${name}-')`;
-  return [
-    { name: "not-kube-system", expression: "request.namespace != 'kube-system'" },
-    {
-      name: "not-the-operator",
-      expression: `!(request.namespace == '${namespace}' && (${isOwn("name")} || ${isOwn("generateName")}))`,
-    },
-  ];
-}
-
-function webhookOf(operator: Operator<KubeObject>, hook: Hook, settings: Settings): object {
-  const { of, namespace } = operator;
-  const matchConditions = exemptionsOf(operator, settings);
-  const webhook: MutatingWebhook = {
-    name: `${hook}.${qualifiedResource(of)}.operator.kubun.dev`,
-    admissionReviewVersions: ["v1"],
-    sideEffects: "None",
-    failurePolicy: "Fail",
-    clientConfig: clientConfigOf(operator, hook, settings),
-    rules: [
-      {
-        apiGroups: [of.group],
-        apiVersions: [of.version],
-        operations: ["CREATE", "UPDATE"],
-        resources: [of.resource],
-      },
-    ],
-  };
-  if (namespace && of.namespaced)
-    webhook.namespaceSelector = { matchLabels: { "kubernetes.io/metadata.name": namespace } };
-  return matchConditions.length > 0 ? { ...webhook, matchConditions } : webhook;
-}
-
-/** One without webhooks is included, so that an upgrade removes the webhook that it had. */
-const configurationOf = (
-  operators: Operators,
-  hook: "default" | "validate",
-  settings: Settings,
-): object => ({
-  apiVersion: "admissionregistration.k8s.io/v1",
-  kind: `${hook === "default" ? "Mutating" : "Validating"}WebhookConfiguration`,
-  metadata: { name: clusterNameOf(settings) },
-  webhooks: operators
-    .filter((operator) => hooksOf(operator).includes(hook))
-    .map((operator) => webhookOf(operator, hook, settings)),
-});
 
 /**
  * A label for each webhook and version. During a rollout, the Service thus selects the old replicas
@@ -188,15 +137,12 @@ const configurationOf = (
  */
 function podLabelsOf(operators: Operators, { name }: Settings): Record<string, string> {
   const served = operators.flatMap((operator) => [
-    ...hooksOf(operator).map((hook) => pathOf(operator, hook)),
+    ...hooksOf(operator).flatMap((hook) => (hook === "remove" ? [] : pathOf(operator, hook))),
     ...versionsOf(operator.of).map(
       (version) => `${qualifiedResource(operator.of)}/${version.name}`,
     ),
   ]);
-  const labels = served.map((each) => [
-    `operator.kubun.dev/${fnv32a(each).toString(16)}`,
-    "served",
-  ]);
+  const labels = served.map((each) => [KEY_PREFIX + fnv32a(each).toString(16), "served"]);
   return { app: name, ...Object.fromEntries(labels) };
 }
 
@@ -220,7 +166,7 @@ function healthPortOf(operators: Operators): number {
 }
 
 function deploymentOf(operators: Operators, settings: Settings, hasWebhooks: boolean): Deployment {
-  const { name, namespace, image, replicas = 1, certificateSecret } = settings;
+  const { name, namespace, image, replicas, certificateSecret } = settings;
   const env = {
     ...settings.env,
     [INSTALLATION_VARIABLE]: `${namespace}/${name}`,
@@ -258,6 +204,7 @@ function deploymentOf(operators: Operators, settings: Settings, hasWebhooks: boo
     kind: "Deployment",
     metadata: { name, namespace },
     spec: {
+      // Unless it is given, an apply must not conflict with `kubectl scale`.
       replicas,
       selector: { matchLabels: { app: name } },
       template: {
@@ -282,8 +229,8 @@ function deploymentOf(operators: Operators, settings: Settings, hasWebhooks: boo
 }
 
 /**
- * Returns everything that runs an operator in a cluster: its CRDs, ServiceAccount, RBAC rules,
- * Deployment and webhooks. `cluster.install` takes the result in a test.
+ * Returns everything that runs an operator in a cluster: its CRDs, Namespace, ServiceAccount, RBAC
+ * rules, Deployment and webhooks. `cluster.install` takes the result in a test.
  * @param operator or all the operators of one program
  * @throws TypeError for an invalid operator or option
  */
@@ -298,24 +245,34 @@ export function manifestsOf<T extends KubeObject>(
   const { name, namespace, certificateSecret } = settings;
   const hasWebhooks = operators.some((each) => hooksOf(each).length > 0);
   const rules = rulesByNamespace(operators, settings, Boolean(certificateSecret));
-  const items: object[] = [
-    ...definitionsOf(operators, settings),
+  const definitions = definitionsOf(operators, settings);
+  const watched = operators.flatMap((each) => each.namespace ?? []);
+  const namespaces = settings.createNamespace === false ? [] : namespacesOf(settings, watched);
+  const parts: KubeObject[] = [
+    ...namespaces,
     { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } },
     ...[...rules].flatMap(([scope, ofScope]) => roleAndBinding(scope, ofScope, settings)),
   ];
   // The operator fills it. Because it exists, the operator needs no permission to create Secrets.
   if (hasWebhooks && !certificateSecret)
-    items.push({
+    parts.push({
       apiVersion: "v1",
       kind: "Secret",
       metadata: { name: serviceNameOf(settings), namespace },
     });
-  if (hasWebhooks)
-    items.push(
-      serviceOf(operators, settings),
-      configurationOf(operators, "default", settings),
-      configurationOf(operators, "validate", settings),
-    );
-  items.push(deploymentOf(operators, settings, hasWebhooks));
+  if (hasWebhooks) parts.push(serviceOf(operators, settings));
+  parts.push(deploymentOf(operators, settings, hasWebhooks));
+  const labels = { [INSTALLATION_LABEL]: name };
+  const objects = [
+    ...definitions,
+    ...parts.map((part) => ({ ...part, metadata: { ...part.metadata, labels } })),
+  ];
+  const canHaveWebhooks = hasWebhooks || operators.some(({ of }) => versionsOf(of).length > 0);
+  // kubectl deletes in this order too: first the CRDs, and last what guards the other objects.
+  const items = [
+    ...objects,
+    ...namespacePolicyOf(settings, namespaces),
+    ...(canHaveWebhooks ? configurationsOf(operators, { ...settings, objects }) : []),
+  ];
   return { apiVersion: "v1", kind: "List", items: JSON.parse(JSON.stringify(items)) };
 }

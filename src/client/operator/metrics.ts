@@ -1,9 +1,15 @@
 // An operator's metrics, with the names, labels and buckets of controller-runtime.
+import type { KubeObject } from "../../api/object.ts";
 import { exponentialBuckets, MetricSet } from "../../platform/metrics.ts";
 import type { Webhook } from "../installation.ts";
 import type { QueueMetrics } from "../workqueue.ts";
+import { standInOf } from "./layout.ts";
 
 export type ReconcileResult = "success" | "error" | "requeue" | "requeue_after";
+
+interface ConversionAnswer {
+  response: { result?: object; convertedObjects?: KubeObject[] };
+}
 
 const reconcileBuckets = [
   0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9, 1,
@@ -47,7 +53,7 @@ export class OperatorMetrics {
   );
   readonly #conversionFailures = this.set.counter(
     "operator_conversion_failures_total",
-    "Conversion requests that failed.",
+    "Objects that could not be converted.",
   );
   readonly #adds = this.set.counter("workqueue_adds_total", "Objects that were queued.");
   readonly #retries = this.set.counter("workqueue_retries_total", "Retries that were queued.");
@@ -113,8 +119,9 @@ export class OperatorMetrics {
       const response = await this.#latency.time({ webhook }, answer);
       code = "200";
       // A failed conversion is an answer too, so the status code does not show it.
-      const { result } = (response as { response: { result?: { status: string } } }).response;
-      if (result) this.#conversionFailures.inc(result.status === "Failure" ? 1 : 0, { webhook });
+      const { result, convertedObjects } = (response as ConversionAnswer).response;
+      if (result)
+        this.#conversionFailures.inc(convertedObjects?.filter(standInOf).length ?? 1, { webhook });
       return response;
     } finally {
       this.#inFlight.inc(-1, { webhook });

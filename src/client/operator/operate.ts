@@ -1,13 +1,15 @@
 // A small controller-runtime: health, webhooks, leader election, and a controller while it leads.
 // Its parts load on demand, because most pages that import the client run no operator.
 import type { KubeObject } from "../../api/object.ts";
+import { logger } from "../../platform/log.ts";
+import { environmentVariable } from "../../platform/process-info.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import { checkSignal } from "../check-arguments.ts";
 import { type Client, checkClient } from "../client.ts";
 import { qualifiedResource } from "../failed-requests.ts";
 import { checkOperator, finalizerOf, type Operator } from "./definition.ts";
 import type { OperatorHealth } from "./health.ts";
-import { HEALTH_ADDRESS } from "./layout.ts";
+import { HEALTH_ADDRESS, isInWritePath, WEBHOOKS_ONLY_VARIABLE } from "./layout.ts";
 import type { OperatorMetrics } from "./metrics.ts";
 import { addWebhooks, installationOf } from "./webhooks.ts";
 
@@ -31,17 +33,19 @@ import { addWebhooks, installationOf } from "./webhooks.ts";
  * @throws Error if leadership is lost. The process should then exit and be restarted.
  */
 export async function operate<T extends KubeObject>(
-  client: Client,
+  connection: Client,
   operator: Operator<T>,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<void> {
-  checkClient("operate", client);
+  checkClient("operate", connection);
   checkOperator(operator);
   checkSignal("operate", signal);
-  const { environment } = client;
+  const { environment } = connection;
   const stop = AbortSignal.any([signal, environment.signal]);
   if (stop.aborted) return;
-  const installation = installationOf(client);
+  const installation = installationOf(connection);
+  // The manifests allow a Lease only in their namespace, whatever the program has named.
+  const client = connection.inNamespace(installation?.namespace ?? connection.namespace);
   const isInPod = installation?.isInProcess === false;
   const { of, lease, workers = 1, healthAddress = isInPod ? HEALTH_ADDRESS : undefined } = operator;
   // Operators that share a client need different labels in their metrics.
@@ -74,7 +78,7 @@ export async function operate<T extends KubeObject>(
     workers,
     ownMetrics: operator.metrics,
     problem: () => (controller ? controller.problem : electionProblem(client)),
-    webhookProblem: server?.problem,
+    webhookProblem: isInWritePath(operator) ? server?.problem : undefined,
     rolloutProblem: () => rollout?.problem,
     ages: () => controller?.ages,
   };
@@ -85,6 +89,10 @@ export async function operate<T extends KubeObject>(
   metrics = served?.metrics;
   // A pod that is held back must not take the Lease from those that work.
   if (rollout) await unlessAborted(rollout.done, stop).catch(() => undefined);
+  if (isInPod && environmentVariable(WEBHOOKS_ONLY_VARIABLE)) {
+    logger(client.name).warn(`Not reconciling, because ${WEBHOOKS_ONLY_VARIABLE} is set`);
+    await unlessAborted(new Promise(() => {}), stop).catch(() => undefined);
+  }
   if (stop.aborted) return;
 
   await environment.track(

@@ -2,6 +2,7 @@
 // even required ones. An author's typed conversion must never see such an object.
 import { deepEqual, isObject } from "../../api/equal.ts";
 import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
+import { fieldSchemaOf, itemsOf } from "../../api/structural/fields.ts";
 
 /** A valid value of the schema's type. The two variants differ in each field. */
 function placeholder(schema: JSONSchemaProps, variant: 0 | 1): unknown {
@@ -21,6 +22,21 @@ function placeholder(schema: JSONSchemaProps, variant: 0 | 1): unknown {
   }
 }
 
+/** Server-side apply leaves a null in place of an object or list that it has emptied. */
+export function withEmptied(value: unknown, schema: JSONSchemaProps | undefined): unknown {
+  if (!schema) return value;
+  if (value === null && !schema.nullable)
+    return { object: {}, array: [] }[schema.type ?? ""] ?? null;
+  if (Array.isArray(value)) return value.map((item) => withEmptied(item, itemsOf(schema)));
+  if (!isObject(value)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, member]) => [
+      name,
+      withEmptied(member, fieldSchemaOf(schema, name)),
+    ]),
+  );
+}
+
 /** A copy with a placeholder for each missing field that the type promises. */
 export function completed(
   value: unknown,
@@ -30,15 +46,15 @@ export function completed(
   if (Array.isArray(value))
     return value.map((item) => completed(item, schema?.items as JSONSchemaProps, variant));
   if (!isObject(value) || !schema) return value;
-  const { properties = {}, required = [], additionalProperties } = schema;
+  const { properties = {}, required = [] } = schema;
   const missing = Object.entries(properties)
     .filter(([name]) => !Object.hasOwn(value, name))
     .filter(([name, field]) => required.includes(name) || field.default !== undefined)
     .map(([name, field]) => [name, placeholder(field, variant)]);
-  const present = Object.entries(value).map(([name, member]) => {
-    const field = Object.hasOwn(properties, name) ? properties[name] : additionalProperties;
-    return [name, completed(member, field as JSONSchemaProps | undefined, variant)];
-  });
+  const present = Object.entries(value).map(([name, member]) => [
+    name,
+    completed(member, fieldSchemaOf(schema, name), variant),
+  ]);
   return Object.fromEntries([...present, ...missing]);
 }
 

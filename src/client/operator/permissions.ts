@@ -3,18 +3,18 @@ import kinds from "../../api/gen/kinds.json" with { type: "json" };
 import type { PolicyRule } from "../../api/gen/rbac/v1.ts";
 import { type KubeObject, nameOfKind } from "../../api/object.ts";
 import { isForbidden } from "../../api/status.ts";
-import { versionsOf } from "../custom-resource.ts";
+import { type CustomResource, versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
-import { builtin, coreEvents, leases, secrets } from "../resources.ts";
+import { builtin, type Collection, coreEvents, leases, secrets } from "../resources.ts";
 import { kindOfHook } from "./callers.ts";
 import type { Operator, Permission } from "./definition.ts";
-import { clusterNameOf, hooksOf, type Identity, serviceNameOf } from "./layout.ts";
+import { builtinKindOf, clusterNameOf, hooksOf, type Identity, serviceNameOf } from "./layout.ts";
 
 const READ = ["get", "list", "watch"];
 
 function permissionsOfController(operator: Operator<KubeObject>): Permission[] {
   const { of, owns = [], watches = [], permissions = [], finalize } = operator;
-  const isCustom = !kinds.some(({ group, plural }) => group === of.group && plural === of.resource);
+  const isCustom = !builtinKindOf(of);
   const all: (Permission | false)[] = [
     // A custom resource is patched when one of its versions is retired.
     { of, verbs: finalize || isCustom ? [...READ, "patch"] : READ },
@@ -35,6 +35,9 @@ function permissionsOfController(operator: Operator<KubeObject>): Permission[] {
     .map((each) => ({ ...each, namespace: each.namespace ?? operator.namespace }))
     .concat(events as Permission & { namespace: string | undefined });
 }
+
+const isScalable = (of: Collection): boolean =>
+  (of as CustomResource<KubeObject>).crd.spec.versions.some((each) => each.subresources?.scale);
 
 function permissionsOfWebhooks(
   operator: Operator<KubeObject>,
@@ -62,12 +65,14 @@ function permissionsOfWebhooks(
       verbs,
       names,
     },
-    hooks.includes("validate") && {
+    hooks.some((hook) => kindOfHook[hook] === kindOfHook.validate) && {
       of: builtin(kindOfHook.validate),
       verbs,
       names,
     },
     isVersioned && { ...crd, verbs },
+    // The kind's versions are protected in every namespace, and a Scale lacks the object.
+    isVersioned && isScalable(operator.of) && { of: operator.of, verbs: ["get"] },
     isVersioned && !operator.namespace && { ...crd, subresource: "status", verbs: ["patch"] },
   ];
   return all.filter((each) => each !== false);
@@ -82,7 +87,7 @@ function permissionsOfRollout(operator: Operator<KubeObject>, identity: Identity
   const all: (Permission | false)[] = [
     { of: builtin(kindOfHook.default), verbs, names: [clusterNameOf(identity)] },
     { of: builtin(kindOfHook.validate), verbs, names: [clusterNameOf(identity)] },
-    length > 0 && {
+    !builtinKindOf(operator.of) && {
       of: builtin(kindOfHook.convert),
       verbs,
       names: [qualifiedResource(operator.of)],

@@ -13,7 +13,7 @@ import { builtin, type Collection } from "../resources.ts";
 import { type Caller, kindOfHook, ownConfigsOf } from "./callers.ts";
 import { convertedTo } from "./conversion.ts";
 import type { Operator } from "./definition.ts";
-import { clusterNameOf } from "./layout.ts";
+import { clusterNameOf, hooksOf, pathOf } from "./layout.ts";
 
 const RETRY_PERIOD = 2000;
 /** Milliseconds after which a page of objects counts as unreadable. */
@@ -64,16 +64,29 @@ export class RolloutCheck implements Disposable {
   }
 
   async #check(): Promise<string | undefined> {
-    const { of } = this.#operator;
-    for (const hook of ["default", "validate"] as const) {
-      const name = clusterNameOf(this.#installation);
-      const caller = await this.#read<Caller>(builtin(kindOfHook[hook]), name);
-      for (const [, { service }] of caller ? ownConfigsOf(caller, this.#installation) : [])
+    const crd = await this.#read(builtin(kindOfHook.convert), qualifiedResource(this.#operator.of));
+    return (
+      (crd && this.#versionProblem(crd)) ??
+      (await this.#webhookProblem()) ??
+      (crd && (await this.#conversionProblem(crd)))
+    );
+  }
+
+  async #webhookProblem(): Promise<string | undefined> {
+    const name = clusterNameOf(this.#installation);
+    const paths: (string | undefined)[] = [];
+    for (const of of [builtin(kindOfHook.default), builtin(kindOfHook.validate)]) {
+      const caller = await this.#read<Caller>(of, name);
+      for (const [, { service }] of caller ? ownConfigsOf(caller, this.#installation) : []) {
+        paths.push(service!.path);
         if (!this.#webhookAt(service!.path))
-          return `the ${builtin(kindOfHook[hook]).kind} ${name} calls ${service!.path}, which this image does not serve: deploy the image with its own manifests, and if it has no webhook left, delete that configuration`;
+          return `the ${of.kind} ${name} calls ${service!.path}, which this image does not serve: deploy the image with its own manifests, and if they lack that configuration, delete it`;
+      }
     }
-    const crd = await this.#read(builtin(kindOfHook.convert), qualifiedResource(of));
-    return crd && (this.#versionProblem(crd) ?? (await this.#conversionProblem(crd)));
+    const protection = pathOf(this.#operator, "protect");
+    if (!hooksOf(this.#operator).includes("protect") || paths.includes(protection))
+      return undefined;
+    return `no configuration calls ${protection}, which refuses the writes that a conversion would damage: deploy the image with its own manifests`;
   }
 
   /** Manifests grant no access to an object that cannot concern their operator. */

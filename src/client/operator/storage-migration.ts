@@ -13,6 +13,7 @@ import { Informer } from "../informer.ts";
 import { builtin, type Collection } from "../resources.ts";
 import { type Outcome, WorkQueue } from "../workqueue.ts";
 import { forgottenFieldsOf } from "./forgotten-fields.ts";
+import { standInOf, standInProblemOf } from "./layout.ts";
 
 /**
  * Milliseconds in which every API server has seen a changed CRD. One that has not would write the
@@ -43,6 +44,7 @@ async function rewriteAll(
   const target = { group: of.group, version: of.version, resource: of.resource };
   // All names come first, because a continue token expires after a few minutes.
   const objects: { name: string; namespace: string | undefined }[] = [];
+  const failures: unknown[] = [];
   let next: string | undefined;
   do {
     const { items, metadata } = await transport.list(target, { limit: PAGE_SIZE, continue: next });
@@ -50,15 +52,20 @@ async function rewriteAll(
       // While the old version stays in storedVersions, it cannot be retired.
       const forgotten = forgottenFieldsOf(of, item);
       if (forgotten) throw new Error(forgotten);
-      objects.push({ name: item.metadata.name!, namespace: item.metadata.namespace });
+      if (standInOf(item)) failures.push(new Error(standInProblemOf(item)));
+      else objects.push({ name: item.metadata.name!, namespace: item.metadata.namespace });
     }
     next = metadata.continue;
   } while (next && !signal.aborted);
   for (const object of objects) {
     if (signal.aborted) return;
     // The API server writes an unchanged object if its stored form differs.
-    await transport.patch({ ...target, ...object }, "merge", {}).catch(ignoreNotFound);
+    await transport
+      .patch({ ...target, ...object }, "merge", {})
+      .catch(ignoreNotFound)
+      .catch((error) => failures.push(error));
   }
+  if (failures.length > 0) throw failures[0];
 }
 
 /** Runs until the signal aborts. */

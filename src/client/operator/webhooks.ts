@@ -7,13 +7,19 @@ import { versionsOf } from "../custom-resource.ts";
 import type { Installation, Webhook } from "../installation.ts";
 import type { ConversionFailures } from "./conversion-failures.ts";
 import { isPlain, type Operator } from "./definition.ts";
-import { hooksOf, INSTALLATION_VARIABLE, MOUNTED_VARIABLE, pathOf } from "./layout.ts";
+import {
+  hooksOf,
+  INSTALLATION_VARIABLE,
+  isInWritePath,
+  MOUNTED_VARIABLE,
+  pathOf,
+} from "./layout.ts";
 
 let ofPod: Installation | undefined;
 
 /**
  * The installation of `cluster.install`, or of the pod that this runs in.
- * @throws TypeError if the client's Lease is not the one that the manifests allow
+ * @throws TypeError if the client's name is not that of the manifests
  */
 export function installationOf(client: Client): Installation | undefined {
   const [namespace, name] = environmentVariable(INSTALLATION_VARIABLE)?.split("/") ?? [];
@@ -22,10 +28,9 @@ export function installationOf(client: Client): Installation | undefined {
     ofPod ??= { namespace, name, isInProcess: false, hasMountedCertificate, webhooks: new Set() };
   const installation = client.installation ?? ofPod;
   if (!installation) return undefined;
-  if (installation.name === client.name && installation.namespace === client.namespace)
-    return installation;
+  if (installation.name === client.name) return installation;
   throw new TypeError(
-    `operate: the client is ${client.name} in the namespace ${client.namespace}, but the manifests are for ${installation.name} in ${installation.namespace}: give Client.connect and manifestsOf the same name and namespace`,
+    `operate: the client is ${client.name}, but the manifests are for ${installation.name}: give Client.connect and manifestsOf the same name`,
   );
 }
 
@@ -43,7 +48,7 @@ export function addWebhooks(
   if (hooks.length === 0) return undefined;
   if (!installation) {
     // A class can have a method `validate` for its own use.
-    if (isPlain(operator))
+    if (isPlain(operator) && isInWritePath(operator))
       warnOnce(
         `operate: this copy does not serve the webhooks of ${operator.of.kind}: they run in the Deployment of manifestsOf, or with the client of cluster.install`,
       );
@@ -52,7 +57,7 @@ export function addWebhooks(
   let failures: ConversionFailures | undefined;
   const conversion = async (): Promise<Webhook> => {
     const [{ conversionWebhook }, { ConversionFailures }] = await Promise.all([
-      import("./conversion.ts"),
+      import("./conversion-webhook.ts"),
       import("./conversion-failures.ts"),
     ]);
     return conversionWebhook(operator.of, (object, error) => {

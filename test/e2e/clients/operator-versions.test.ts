@@ -1,12 +1,12 @@
 // The life of the guide's operator in pods: it replaces an earlier guide's, is restarted with its
-// cluster, moves its storage to v2, and retires v1.
+// cluster, moves its storage to v2, and retires v1. A second life needs nothing but kubectl.
 //
 // @long
 // @peers upstream
 // @reads docs/operators.md src/client/operator/ src/client/custom-resource.ts
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { parseManifests } from "../../../src/client/manifests.ts";
 import {
   Client,
@@ -49,31 +49,44 @@ const v1 = collection<Greeting>("example.com", "v1", "greetings", "Greeting");
 const v2 = { ...v1, version: "v2" };
 const patiently = { timeout: 100_000 };
 
-type Edits = Record<string, [RegExp | string, string]>;
+type Edit = [from: RegExp | string, to: string];
+type Edits = Record<string, Edit[]>;
 
+/** Returns the file of the manifests. */
 async function deploy(
   platform: Platform,
   step: string,
   edits: Edits,
   page?: string,
-): Promise<void> {
+): Promise<string> {
   const cwd = saveGuideProject(join(platform.dir, step), page);
   const read = (file: string): string => readFileSync(join(cwd, file), "utf8");
-  for (const [file, [from, to]] of Object.entries(edits)) {
-    expect(read(file)).toMatch(from);
-    writeFileSync(join(cwd, file), read(file).replace(from, to));
-  }
+  for (const [file, ofFile] of Object.entries(edits))
+    for (const [from, to] of ofFile) {
+      expect(read(file)).toMatch(from);
+      writeFileSync(join(cwd, file), read(file).replace(from, to));
+    }
   const bun = (...args: string[]) => ok([process.execPath, ...args], { cwd });
   await bun("build", "main.ts", "--target=bun", "--outfile=dist/main.js");
   const texts = page
     ? [await bun("crd.ts"), read("rbac.yaml"), read("deployment.yaml")]
     : [await bun("manifests.ts")];
   const items = await parseManifests(texts.join("\n---\n"));
-  await platform.ship(cwd, items.at(-1) as Deployment, step);
+  const deployment = items.find(({ kind }) => kind === "Deployment") as Deployment;
+  await platform.ship(cwd, deployment, step);
   const file = join(cwd, "all.json");
   writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
   await platform.kubectl(["apply", "--server-side", "-f", file]);
-  await platform.kubectl(["rollout", "status", `deployment/${NAME}`, "--timeout=100s"]);
+  const { namespace = "default" } = deployment.metadata;
+  await platform.kubectl([
+    "-n",
+    namespace,
+    "rollout",
+    "status",
+    `deployment/${NAME}`,
+    "--timeout=100s",
+  ]);
+  return file;
 }
 
 async function live(platform: Platform): Promise<void> {
@@ -89,7 +102,7 @@ async function live(platform: Platform): Promise<void> {
     expect(status?.conditions).toMatchObject([{ type: "Ready", status: "True" }]);
     expect((await admin.in("v1/ConfigMap").get("hi")).data).toMatchObject({ text });
   };
-  const twoReplicas: Edits = { "manifests.ts": ["image:", "replicas: 2, image:"] };
+  const twoReplicas: Edits = { "manifests.ts": [["image:", "replicas: 2, image:"]] };
 
   await deploy(platform, "earlier", {}, EARLIER_GUIDE);
   await admin.apply("v1/Secret", { metadata: { name: "key" }, stringData: { key: "1" } });
@@ -99,7 +112,7 @@ async function live(platform: Platform): Promise<void> {
   await waitFor(admin, v1, "quiet", "Ready", patiently);
 
   const storesV1: Edits = {
-    "resource.ts": ["of: greetingsV1,", "of: greetingsV1, storage: true,"],
+    "resource.ts": [["of: greetingsV1,", "of: greetingsV1, storage: true,"]],
   };
   await deploy(platform, "added", { ...storesV1, ...twoReplicas });
   await say(v1, "two versions");
@@ -133,8 +146,8 @@ async function live(platform: Platform): Promise<void> {
     stringData: JSON.parse(JSON.stringify(files)),
   });
   await deploy(platform, "retired", {
-    "manifests.ts": ["image:", 'certificateSecret: "issued", image:'],
-    "resource.ts": [/ {2}previous: \{.*?\n {2}\},\n/s, ""],
+    "manifests.ts": [["image:", 'certificateSecret: "issued", image:']],
+    "resource.ts": [[/ {2}previous: \{.*?\n {2}\},\n/s, ""]],
   });
   await say(v2, "without v1");
   const isMigrated = (object: Greeting): boolean =>
@@ -160,30 +173,164 @@ async function live(platform: Platform): Promise<void> {
   await waitForDeletion(admin, "v1/ConfigMap", "quiet", patiently);
 }
 
-test("the guide's operator is upgraded, restarted and relieved of v1 on kubun", async () => {
-  await using cluster = await TestCluster.up();
-  const kubun = async (...args: string[]): Promise<void> =>
-    expect(await cluster.kubun([...args, `--data-dir=${cluster.dataDir}`])).toMatchObject({
-      code: 0,
-    });
-  await live({
-    dir: cluster.dir,
-    kubeconfig: join(cluster.dataDir, "admin.kubeconfig"),
-    kubectl: (args) => cluster.kubectl(args),
-    async ship(project, { spec }, step) {
-      spec.template.spec!.containers[0]!.image = `${NAME}:${step}`;
-      await kubun("image", "build", project, "-t", `${NAME}:${step}`);
-    },
-    async restart() {
-      await kubun("down");
-      await cluster.start();
-    },
-  });
-}, 600_000);
+/** Both versions get a number to scale, which must be odd, and v2 a list of which v1 sees one item. */
+const extended = (...more: Edit[]): Edits => ({
+  "manifests.ts": [["image:", 'namespace: "ops", image:']],
+  "greetings.ts": [
+    ["    if (old?.spec", '    if (spec.copies % 2 === 0) return "copies must be odd";\n$&'],
+    ["async finalize(greeting) {", "$&\nawait Bun.sleep(1000);"],
+  ],
+  "resource.ts": [
+    [
+      'plural: "greetings"',
+      '$&, scale: { specReplicasPath: ".spec.copies", statusReplicasPath: ".status.copies" }',
+    ],
+    [/z\.object\(\{ text,/g, "$& copies: z.int().default(1),"],
+    ["secretName: z.string()", "to: text.optional(), $&"],
+    [
+      "signWith: secretKey",
+      "readers: z.array(z.object({ name: text, note: z.string().optional() })).optional(), $&",
+    ],
+    ["{ text, secretName } }", "{ text, secretName, copies, to } }"],
+    [
+      "{ text, signWith: secretName",
+      "{ text, copies, readers: to && [{ name: to }], signWith: secretName",
+    ],
+    [
+      "{ text, signWith } }) => ({ spec: {",
+      "{ text, signWith, copies, readers } }) => ({ spec: { copies, to: readers?.[0]?.name,",
+    ],
+    ...more,
+  ],
+});
 
-test.skipIf(lacks(upstreamProgram("kube-apiserver")))(
-  "the guide's operator is upgraded, restarted and relieved of v1 on upstream's API server",
-  async () => {
+async function liveWithKubectl(platform: Platform): Promise<void> {
+  const kubectl = (...args: string[]) => platform.kubectl(args);
+  const inOps = (...args: string[]) => kubectl("-n", "ops", ...args);
+  const [V1, V2] = ["greetings.v1.example.com", "greetings.v2.example.com"] as const;
+  const specOf = async (kind: string): Promise<object> =>
+    JSON.parse(await kubectl("get", kind, "hi", "-o", "json")).spec;
+  const patch = (kind: string, spec: object) =>
+    kubectl("patch", kind, "hi", "--type=merge", "-p", JSON.stringify({ spec }));
+  const apply = (version: string, name: string, spec: object, manager: string) => {
+    const file = join(platform.dir, `${name}.json`);
+    writeFileSync(
+      file,
+      JSON.stringify({
+        apiVersion: `example.com/${version}`,
+        kind: "Greeting",
+        metadata: { name },
+        spec,
+      }),
+    );
+    return kubectl("apply", "--server-side", `--field-manager=${manager}`, "-f", file);
+  };
+  const expectText = (text: string) =>
+    eventually(async () =>
+      expect(await kubectl("get", "configmap/hi", "-o", "jsonpath={.data.text}")).toBe(text),
+    );
+
+  await deploy(platform, "first", extended(["of: greetingsV1,", "$& storage: true,"]));
+  const readers = [{ name: "ann", note: "first" }, { name: "bob" }];
+  await until("the webhooks", () => apply("v2", "hi", { text: "Hello", readers }, "new"));
+  await patch(V1, { to: "eve" });
+  await expect(patch(V1, { to: null })).rejects.toThrow("hidden part of spec.readers");
+  const edited = [{ name: "eve", note: "first" }, { name: "bob" }];
+  expect(await specOf(V2)).toEqual({ text: "Hello", copies: 1, readers: edited });
+  const large = { text: "Large", readers: [{ name: "ann", note: "x".repeat(300_000) }] };
+  await expect(apply("v2", "large", large, "new")).rejects.toThrow("the limit is 262144");
+
+  for (const kind of [V1, V2])
+    await expect(kubectl("scale", kind, "hi", "--replicas=4")).rejects.toThrow("must be odd");
+  await kubectl("scale", V1, "hi", "--replicas=3");
+  await inOps("scale", `deployment/${NAME}`, "--replicas=2");
+
+  const manifests = await deploy(platform, "second", extended());
+  await kubectl(
+    "wait",
+    "crd/greetings.example.com",
+    "--for=jsonpath={.status.storedVersions[0]}=v2",
+    "--timeout=100s",
+  );
+  await patch(V2, { text: "Upgraded" });
+  await expectText("Upgraded");
+  expect(await specOf(V2)).toEqual({ text: "Upgraded", copies: 3, readers: edited });
+  await apply("v2", "large", large, "new");
+  expect(await kubectl("get", V1, "--show-labels")).toMatch(/large.*conversion=ReadOnly/);
+  await expect(kubectl("label", V1, "large", "a=b")).rejects.toThrow("cannot be converted");
+
+  // An apply removes a field that v1 lacks, although the object has a manager of v1.
+  await apply(
+    "v2",
+    "shared",
+    { text: "Shared", signWith: { name: "a", key: "key", optional: true } },
+    "new",
+  );
+  await apply("v1", "shared", { text: "Shared" }, "old");
+  await apply("v2", "shared", { text: "Shared", signWith: { name: "a", key: "key" } }, "new");
+  expect(JSON.parse(await kubectl("get", V2, "shared", "-o", "jsonpath={.spec.signWith}"))).toEqual(
+    { name: "a", key: "key" },
+  );
+
+  await inOps("set", "env", `deployment/${NAME}`, "KUBUN_OPERATOR_WEBHOOKS_ONLY=1");
+  await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
+  {
+    const cwd = dirname(manifests);
+    const source = join(cwd, "greetings.ts");
+    writeFileSync(
+      source,
+      readFileSync(source, "utf8").replace("= { text };", "= { text: text.toUpperCase() };"),
+    );
+    await using _ = Bun.spawn([process.execPath, "main.ts"], {
+      cwd,
+      env: { ...process.env, KUBECONFIG: platform.kubeconfig },
+    });
+    await patch(V1, { text: "Local" });
+    await expectText("LOCAL");
+  }
+  await inOps("set", "env", `deployment/${NAME}`, "KUBUN_OPERATOR_WEBHOOKS_ONLY-");
+  await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
+  await expectText("Local");
+
+  await kubectl("delete", "-f", manifests, "--timeout=100s");
+  expect(
+    await kubectl("get", "crd,namespace,clusterrole,validatingwebhookconfiguration", "-o", "name"),
+  ).not.toMatch(/greeting|\/ops/);
+}
+
+const lives = [
+  ["upgraded, restarted and relieved of v1", live],
+  ["installed, edited, scaled, upgraded and removed with kubectl alone", liveWithKubectl],
+] as const;
+
+test.each(lives)(
+  "the guide's operator is %s on kubun",
+  async (_, live) => {
+    await using cluster = await TestCluster.up();
+    const kubun = async (...args: string[]): Promise<void> =>
+      expect(await cluster.kubun([...args, `--data-dir=${cluster.dataDir}`])).toMatchObject({
+        code: 0,
+      });
+    await live({
+      dir: cluster.dir,
+      kubeconfig: join(cluster.dataDir, "admin.kubeconfig"),
+      kubectl: (args) => cluster.kubectl(args),
+      async ship(project, { spec }, step) {
+        spec.template.spec!.containers[0]!.image = `${NAME}:${step}`;
+        await kubun("image", "build", project, "-t", `${NAME}:${step}`);
+      },
+      async restart() {
+        await kubun("down");
+        await cluster.start();
+      },
+    });
+  },
+  600_000,
+);
+
+test.skipIf(lacks(upstreamProgram("kube-apiserver"))).each(lives)(
+  "the guide's operator is %s on upstream's API server",
+  async (_, live) => {
     await using cluster = await ComponentCluster.start({
       store: "kubun",
       kubeletCertificate: false,
@@ -222,7 +369,7 @@ test.skipIf(lacks(upstreamProgram("kube-apiserver")))(
         await cluster.kubectl(["scale", `deployment/${NAME}`, "--replicas=2"]);
       },
     }).catch(async (cause) => {
-      throw new Error(`${await cluster.kubectl(["describe", "pods"])}\n${cluster.logs()}`, {
+      throw new Error(`${await cluster.kubectl(["describe", "pods", "-A"])}\n${cluster.logs()}`, {
         cause,
       });
     });

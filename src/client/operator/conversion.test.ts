@@ -1,0 +1,352 @@
+import { expect, test } from "bun:test";
+import * as z from "zod";
+import { customResource } from "../custom-resource.ts";
+import type { Collection } from "../resources.ts";
+import { checkConversions } from "./check-conversions.ts";
+import { convertedTo } from "./conversion.ts";
+import { conversionWebhook } from "./conversion-webhook.ts";
+import { matchItems } from "./match-items.ts";
+import { lossProblemOf } from "./protection.ts";
+
+// biome-ignore lint/suspicious/noExplicitAny: the objects change their version
+type Any = any;
+
+const V1 = "example.com/v1";
+const V2 = "example.com/v2";
+const KEPT = "operator.kubun.dev/v2";
+const LABEL = "operator.kubun.dev/conversion";
+const text = z.string().optional();
+const number = z.int().optional();
+const names = { group: "example.com", kind: "Site", plural: "sites" };
+
+function versioned(
+  first: Any,
+  second: Any,
+  up: (spec: Any) => Any,
+  down: (spec: Any) => Any,
+  storage = false,
+): Any {
+  const of = customResource({ ...names, version: "v1", spec: first });
+  const previous: Any = {
+    of,
+    storage,
+    up: ({ spec }: Any) => ({ spec: up(spec) }),
+    down: ({ spec }: Any) => ({ spec: down(spec) }),
+  };
+  return customResource({
+    ...names,
+    version: "v2",
+    spec: second,
+    status: z.object({ url: text }),
+    previous,
+  });
+}
+
+const same = (spec: Any): Any => spec;
+const sitesStoredAs = (version: string) =>
+  versioned(
+    z.object({ port: number, secret: text, layout: text }),
+    z.object({
+      listeners: z.array(z.object({ port: z.int().max(65_535), name: text })).optional(),
+      tls: z.object({ secret: z.string(), version: text }).optional(),
+      env: z.record(z.string(), z.string()).optional(),
+    }),
+    ({ port, secret }) => ({ listeners: port && [{ port }], tls: secret && { secret } }),
+    ({ listeners, tls }) => ({ port: listeners?.[0]?.port, secret: tls?.secret }),
+    version === "v1",
+  );
+const sites = sitesStoredAs("v2");
+
+const objectOf = (apiVersion: string, spec: object, metadata = {}): Any => ({
+  apiVersion,
+  kind: "Site",
+  metadata: { name: "a", ...metadata },
+  spec,
+});
+
+/** The v2 spec, after a client of v1 has replaced the spec that it saw. */
+function afterEdit(of: Collection, before: object, edited: object): unknown {
+  const view = convertedTo(of, objectOf(V2, before), V1);
+  return convertedTo(of, { ...view, spec: edited }, V2).spec;
+}
+
+const listeners = [{ port: 80, name: "http" }, { port: 443 }];
+
+test("an edit of a list's first item keeps its hidden fields, and the other items", () => {
+  expect(afterEdit(sites, { listeners }, { port: 81 })).toEqual({
+    listeners: [{ port: 81, name: "http" }, { port: 443 }],
+  });
+});
+
+test("an edit that would bring a hidden item into view is refused", () => {
+  expect(() => afterEdit(sites, { listeners }, {})).toThrow(
+    "hidden part of spec.listeners; make the change as v2",
+  );
+  expect(afterEdit(sites, { listeners: listeners.slice(0, 1) }, {})).toEqual({});
+});
+
+test("hidden fields outlast their parent only if they are valid without it", () => {
+  expect(afterEdit(sites, { tls: { secret: "a", version: "1.3" } }, {})).toEqual({});
+  const network = z.object({ port: number, mtu: number }).optional();
+  const of = versioned(
+    z.object({ port: number }),
+    z.object({ network }),
+    ({ port }) => ({ network: port && { port } }),
+    (spec) => ({ port: spec.network?.port }),
+  );
+  expect(afterEdit(of, { network: { port: 1, mtu: 9000 } }, {})).toEqual({
+    network: { mtu: 9000 },
+  });
+});
+
+test("an edit wins over the value that it saw, and is refused if a CEL rule forbids the rest", () => {
+  const range = z.object({ min: z.int(), max: z.int(), bytes: z.int() });
+  const rules = { "x-kubernetes-validations": [{ rule: "self.min <= self.max" }] };
+  const of = versioned(
+    z.object({ items: z.array(z.object({ size: z.int(), kb: z.int() })) }),
+    z.object({ items: z.array(range.meta(rules)) }),
+    ({ items }) => ({
+      items: items.map(({ size, kb }: Any) => ({ min: size, max: size, bytes: kb * 1000 })),
+    }),
+    ({ items }) => ({
+      items: items.map(({ min, bytes }: Any) => ({ size: min, kb: Math.floor(bytes / 1000) })),
+    }),
+  );
+  const before = { items: [{ min: 1, max: 5, bytes: 1500 }] };
+  expect(afterEdit(of, before, { items: [{ size: 2, kb: 2 }] })).toEqual({
+    items: [{ min: 2, max: 5, bytes: 2000 }],
+  });
+  expect(() => afterEdit(of, before, { items: [{ size: 9, kb: 1 }] })).toThrow(
+    "self.min <= self.max",
+  );
+});
+
+test("a list keeps its order through a version that has a map", () => {
+  const of = versioned(
+    z.object({ env: z.record(z.string(), z.string()) }),
+    z.object({ env: z.array(z.object({ name: z.string(), value: z.string() })) }),
+    ({ env }) => ({ env: Object.entries(env).map(([name, value]) => ({ name, value })) }),
+    ({ env }) => ({ env: Object.fromEntries(env.map(({ name, value }: Any) => [name, value])) }),
+  );
+  const listOf = (...pairs: string[]) => ({ env: pairs.map(([name, value]) => ({ name, value })) });
+  expect(afterEdit(of, listOf("z1", "b2", "y3"), { env: { a: "0", b: "4", z: "1" } })).toEqual(
+    listOf("z1", "b4", "a0"),
+  );
+});
+
+test.each([
+  [
+    ["a", "b", "c"],
+    ["c", "a"],
+    [1, undefined, 0],
+  ],
+  [
+    ["a", "b", "c"],
+    ["a", "x", "c"],
+    [0, 1, 2],
+  ],
+  [
+    ["a", "b"],
+    ["b", "x"],
+    [undefined, 0],
+  ],
+  [
+    ["a", "a"],
+    ["a", "b", "a"],
+    [0, 2],
+  ],
+  [
+    [{ port: 1 }, { port: 1 }],
+    [
+      { port: 2, x: 1 },
+      { port: 1, x: 2 },
+      { port: 1, x: 3 },
+    ],
+    [1, 2],
+  ],
+  [
+    [
+      { id: 1, n: 0 },
+      { id: 2, n: 0 },
+    ],
+    [
+      { id: 2, n: 5 },
+      { id: 1, n: 6 },
+    ],
+    [1, 0],
+  ],
+])("the items of %j are found in %j", (first, second, indexes) => {
+  expect(matchItems(first, second)).toEqual(indexes);
+});
+
+test("an object with an annotation for each field, as 0.10.0 wrote them, converts and can be edited", () => {
+  const annotations = {
+    "operator.kubun.dev/v2.cb773aab":
+      '{"path":["spec","listeners"],"value":[{"port":80,"name":"http"},{"port":443}]}',
+    "operator.kubun.dev/v2.4f42224b": '{"path":["spec","tls","version"],"value":"1.3"}',
+    "operator.kubun.dev/v2.b5b494aa": '{"path":["spec","env","a"],"value":"1","parents":1}',
+    "operator.kubun.dev/v2.de9b2553": '{"path":["spec","env","b"],"value":"2","parents":1}',
+  };
+  const { spec, metadata } = convertedTo(
+    sites,
+    objectOf(V1, { port: 81, secret: "a" }, { annotations }),
+    V2,
+  );
+  expect(spec).toEqual({
+    listeners: [{ port: 81, name: "http" }, { port: 443 }],
+    tls: { secret: "a", version: "1.3" },
+    env: { a: "1", b: "2" },
+  });
+  expect(metadata.annotations).toBeUndefined();
+});
+
+const envOf = (count: number) =>
+  Object.fromEntries(Array.from({ length: count }, (_, i) => [`key${i}`, "value"]));
+const applied = { managedFields: [{ operation: "Apply", apiVersion: V2 }] };
+
+/** What server-side apply converts back, after it has removed the annotations that `after` lacks. */
+function afterRemoval(before: object, after: object): unknown {
+  const [merged, pruned] = [before, after].map((spec) =>
+    convertedTo(sites, objectOf(V2, spec, applied), V1),
+  );
+  const kept = Object.entries(merged!.metadata.annotations!).filter(
+    ([key]) => key in pruned!.metadata.annotations!,
+  );
+  return convertedTo(sites, objectOf(V1, {}, { annotations: Object.fromEntries(kept) }), V2).spec;
+}
+
+test("server-side apply removes one hidden field, or is refused if there are too many", () => {
+  expect(afterRemoval({ env: envOf(3000) }, { env: envOf(2999) })).toEqual({ env: envOf(2999) });
+  expect(afterRemoval({ env: envOf(8000) }, { env: envOf(8000) })).toEqual({ env: envOf(8000) });
+  expect(() => afterRemoval({ env: envOf(8000) }, { env: envOf(7999) })).toThrow("use a patch");
+});
+
+const withKept = (losses: unknown): Any =>
+  objectOf(
+    V1,
+    {},
+    { annotations: { [KEPT]: typeof losses === "string" ? losses : JSON.stringify(losses) } },
+  );
+
+test.each([
+  ["[", "is damaged"],
+  [[{ path: ["metadata", "name"], value: "b" }], "is damaged"],
+  [[{ path: ["spec", "env"], value: { a: 1 } }], "spec.env.a"],
+  [[{ path: ["spec", "tls"], value: { version: "1" } }], "spec.tls.secret"],
+])("a write with the annotation %j is refused", (losses, problem) => {
+  expect(lossProblemOf(sites, { object: withKept(losses), old: undefined })).toContain(problem);
+});
+
+test("an annotation sets neither a prototype nor a status", () => {
+  const losses = [
+    { path: ["spec", "__proto__", "polluted"], value: 1, isDropped: true },
+    { path: ["status", "url"], value: "forged", isDropped: true },
+  ];
+  expect(convertedTo(sites, withKept(losses), V2)).toEqual(objectOf(V2, {}));
+  expect({}).not.toHaveProperty("polluted");
+  const object = { ...withKept(losses), status: {} };
+  const old = { ...objectOf(V1, {}), status: {} };
+  expect(lossProblemOf(sites, { object, old })).toContain("cannot change status.url");
+  expect(
+    lossProblemOf(sites, { object: { ...object, spec: { port: 1 } }, old: object }),
+  ).toBeUndefined();
+});
+
+const large = objectOf(V1, { port: 1, layout: "x".repeat(300_000) });
+const unfit = objectOf(V1, { port: 70_000 });
+
+async function review(objects: object[], desiredAPIVersion: string): Promise<Any> {
+  const failures: string[] = [];
+  const webhook = conversionWebhook(sites, (_, { message }) => failures.push(message));
+  const { response }: Any = await webhook({ request: { uid: "1", desiredAPIVersion, objects } });
+  return { ...response, failures };
+}
+
+test("objects that cannot be converted get stand-ins, which do not convert back", async () => {
+  const { convertedObjects, failures } = await review(
+    [large, unfit, objectOf(V1, { port: 2 })],
+    V2,
+  );
+  expect(convertedObjects).toEqual([
+    objectOf(V2, { listeners: [{ port: 1 }] }, { labels: { [LABEL]: "ReadOnly" } }),
+    objectOf(V2, {}, { labels: { [LABEL]: "Failed" } }),
+    objectOf(V2, { listeners: [{ port: 2 }] }),
+  ]);
+  expect(failures).toEqual([
+    expect.stringContaining("as v1 to shrink spec.layout"),
+    expect.stringContaining("65535"),
+  ]);
+  const [standIn] = convertedObjects;
+  expect((await review([standIn], V1)).result.status).toBe("Failure");
+  expect(lossProblemOf(sites, { object: standIn, old: standIn })).toContain("cannot be converted");
+
+  const deleted = {
+    ...standIn,
+    metadata: { ...standIn.metadata, deletionTimestamp: "2030-01-01T00:00:00Z" },
+  };
+  expect((await review([deleted], V1)).result.status).toBe("Success");
+  expect(lossProblemOf(sites, { object: deleted, old: deleted })).toBeUndefined();
+});
+
+test("a write must convert to the storage version and to the newest", () => {
+  const huge = objectOf(V2, { env: { a: "x".repeat(300_000) } });
+  const problemsIn = (version: string, old?: Any) =>
+    [large, unfit, huge].map((object) =>
+      Boolean(lossProblemOf(sitesStoredAs(version), { object, old: old && object })),
+    );
+  expect(problemsIn("v1")).toEqual([true, true, true]);
+  expect(problemsIn("v2")).toEqual([true, true, false]);
+  // A stored object can still lose its finalizers.
+  expect(problemsIn("v1", true)).toEqual([false, false, true]);
+});
+
+const ports = z.object({ ports: z.array(z.int()) });
+const note = z.object({ note: text });
+let calls = 0;
+
+test("checkConversions accepts conversions that hide fields and items", async () => {
+  const port = z.int().min(1).max(65_535);
+  await checkConversions(
+    versioned(
+      z.object({ host: z.hostname(), port }),
+      z.object({ listeners: z.array(z.object({ host: z.hostname(), port, name: text })).min(1) }),
+      (spec) => ({ listeners: [spec] }),
+      (spec) => spec.listeners[0],
+    ),
+  );
+});
+
+test.each([
+  [
+    "throws",
+    versioned(
+      note,
+      ports,
+      () => ({ ports: [] }),
+      (spec) => ({ note: spec.ports[0].toString() }),
+    ),
+    '{"ports":[]}}: cannot convert',
+  ],
+  ["gives what its schema refuses", sites, "listeners"],
+  ["forgets a field", versioned(note, note, () => ({}), same), "spec.note"],
+  [
+    "depends on the time",
+    versioned(note, note, () => ({ note: `${calls++}` }), same),
+    "twice gives two results",
+  ],
+])("checkConversions finds a conversion that %s", async (_, of, message) => {
+  await expect(checkConversions(of)).rejects.toThrow(message);
+});
+
+test("checkConversions asks for examples of a pattern that it cannot meet", async () => {
+  const spec = z.object({ id: z.string().regex(/^id-\d{4}$/) });
+  const of = versioned(spec, spec, same, same);
+  await expect(checkConversions(of)).rejects.toThrow("pass examples");
+  await checkConversions(
+    of,
+    [V1, V2].map((version) => objectOf(version, { id: "id-1234" })),
+  );
+  await expect(checkConversions(of, [objectOf(V2, { id: "x" })])).rejects.toThrow(
+    "an example of v2 is invalid",
+  );
+});
