@@ -200,6 +200,29 @@ test("an object with an annotation for each field, as 0.10.0 wrote them, convert
   expect(metadata.annotations).toBeUndefined();
 });
 
+test("a status that the conversions leave out keeps the fields that fit, and the others return", () => {
+  const spec = z.object({});
+  const of = customResource({
+    ...names,
+    version: "v1",
+    spec,
+    status: z.object({ phase: text, url: text }),
+  });
+  const convert = () => ({ spec: {}, status: undefined });
+  const status = z.object({ phase: number, url: text, ready: z.boolean() });
+  const current = customResource({
+    ...names,
+    version: "v2",
+    spec,
+    status,
+    previous: { of, up: convert, down: convert },
+  });
+  const stored = { ...objectOf(V1, {}), status: { phase: "Done", url: "a" } };
+  const view = convertedTo(current, stored, V2);
+  expect(view.status).toEqual({ url: "a" });
+  expect(convertedTo(current, view, V1).status).toEqual(stored.status);
+});
+
 const envOf = (count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`key${i}`, "value"]));
 const applied = { managedFields: [{ operation: "Apply", apiVersion: V2 }] };

@@ -56,8 +56,13 @@ class Direction {
     return this.#isPartial ? known : withDefaults(known, this.#leg.to.schema);
   }
 
-  problemsOf(content: Content): string[] {
-    return problemsOf(content, this.#leg.to.schema, this.#isPartial);
+  /** A status may lack fields, because only a reconcile can supply them. */
+  problemsOf({ spec, status }: Content): string[] {
+    const { schema } = this.#leg.to;
+    return [
+      ...problemsOf({ spec: spec ?? {} }, schema, this.#isPartial),
+      ...(status === undefined ? [] : problemsOf({ status }, schema, true)),
+    ];
   }
 
   #converted(content: Content): Content {
@@ -82,9 +87,17 @@ class Direction {
     );
     if (!isObject(result?.spec))
       throw new TypeError("up and down must return { spec }, and cannot be async");
+    const { schema } = this.#leg.to;
     const { conditions } = (content.status ?? {}) as { conditions?: unknown };
-    const status = result.status ? { conditions, ...result.status } : content.status;
-    return pruned({ spec: result.spec, status }, this.#leg.to.schema);
+    if (result.status)
+      return pruned({ spec: result.spec, status: { conditions, ...result.status } }, schema);
+    const { spec, status } = pruned({ spec: result.spec, status: content.status }, schema);
+    if (!isObject(status)) return { spec };
+    // Two versions can use one name for different things.
+    const fields = Object.entries(status).filter(
+      ([name, value]) => problemsOf({ status: { [name]: value } }, schema, true).length === 0,
+    );
+    return { spec, status: Object.fromEntries(fields) };
   }
 }
 
