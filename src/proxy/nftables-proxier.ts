@@ -75,6 +75,7 @@ export class NftablesProxier implements Proxier {
       name,
       podCidrs,
       podLinks: options.podLinks,
+      neighbor: options.neighbor,
       localTraffic: options,
       hostCidrs,
       ...(masqueradeCidrs ? { masqueradeCidrs } : {}),

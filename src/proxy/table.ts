@@ -1,7 +1,7 @@
 // The base of the proxy's nftables table: the sets, maps and chains that do not depend on Services.
 
 import { withDefaults } from "../api/options/settings.ts";
-import type { Family } from "../api/rules/ip.ts";
+import { type Family, familyOf } from "../api/rules/ip.ts";
 import { hashes, slotCount } from "../network/maglev/maglev.ts";
 import { LOOPBACK_GUARD } from "../network/mirrored-loopback.ts";
 import type { OptionalExpression } from "../network/nft-expressions.ts";
@@ -28,6 +28,8 @@ export interface TableOptions {
   hostCidrs?: readonly string[];
   /** See `NetworkOptions.podLinks`. */
   podLinks?: string | undefined;
+  /** See `NetworkOptions.neighbor`. It may be of the other family. */
+  neighbor?: { source: string; nodeIP: string } | undefined;
   /** Default: those of `localTrafficOptions`. */
   localTraffic?: LocalTrafficSettings;
   /**
@@ -191,6 +193,7 @@ export function proxyBase(options: TableOptions): NftBase {
     localhostNodePorts,
     limitsNodePorts,
     chainPerService,
+    neighbor,
   } = options;
   const { ip, address, loopback, noMasquerade, unreachable } = familySyntax[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
@@ -276,6 +279,10 @@ export function proxyBase(options: TableOptions): NftBase {
           // A VPN's own mark may have this bit too, as wg-quick's 0xca6c has.
           `ct status dnat meta mark & ${mark} == ${mark} meta mark set meta mark xor ${mark} masquerade fully-random`,
           `ct status dnat ${ip} saddr . ${ip} daddr @hairpins masquerade fully-random`,
+          ...(neighbor &&
+          [neighbor.source, neighbor.nodeIP].every((each) => familyOf(each) === family)
+            ? [`ct status dnat ${ip} saddr ${neighbor.source} snat to ${neighbor.nodeIP}`]
+            : []),
           // The CNI plugin leaves the masquerading of pod egress to the proxy.
           ...(masqueradeCidrs.length > 0
             ? [

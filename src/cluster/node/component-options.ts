@@ -10,10 +10,11 @@ import { PortClaims } from "../../network/port-claims.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import type { Http2Listener } from "../../rpc/transport/server.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
+import { hostNetwork } from "../machine/hosts/addresses.ts";
 import { hasUnfinishedChange } from "../model/change.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { cidrsOf, hostCidrV6 } from "../model/dual-stack.ts";
-import { addonPodsDir, proxyTable } from "../model/node-layout.ts";
+import { addonPodsDir, firstNodeAddress, proxyTable } from "../model/node-layout.ts";
 import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import type { NodeDescription } from "./context.ts";
@@ -120,6 +121,15 @@ export function proxyOptionsOf(
     pools: network.pools,
     podLinks: network.podLinks,
     hostCidrs,
+    // The first node's IP is on its pod bridge, and it reaches the workers over another one.
+    ...(cluster.hostCidr &&
+      host.index > 0 &&
+      !cluster.firstNodeIp && {
+        neighbor: {
+          source: hostNetwork(cluster.hostCidr).gateway,
+          nodeIP: firstNodeAddress(cluster),
+        },
+      }),
     nodeCidrs: cluster.hostCidr ? [cluster.hostCidr] : [],
     ...(network.masquerades ? { masqueradeCidrs: routesForHosts ? hostCidrs : [] } : {}),
     // Like an unallocated cluster IP, a simulated pod is rejected on the node.
