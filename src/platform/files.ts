@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { type FileHandle, open, readdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { fdatasyncSync, fsync, fsyncSync } from "./durable.ts";
+import { fdatasyncSync, fsync, fsyncDirectory, fsyncSync } from "./durable.ts";
 import { isLinux } from "./system.ts";
 
 /**
@@ -89,7 +89,7 @@ export async function writeDurableStream(
     await write(file);
     await fsync(file);
     renameSync(partial, path);
-    syncDirectory(dirname(path));
+    await fsyncDirectory(dirname(path));
   } finally {
     rmSync(partial, { force: true });
   }

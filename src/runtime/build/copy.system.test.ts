@@ -89,7 +89,7 @@ describe.skipIf(lacks("root"))("an image with files", () => {
     writeFileSync(join(context, "archive"), gzipSync(archive));
     const tars = copiedLayers.map(rawTar);
     const layers = await addTars(store, tars);
-    base = store.add({ config: configOf(tars), names: ["base:1"], layers });
+    base = await store.add({ config: configOf(tars), names: ["base:1"], layers });
   });
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 

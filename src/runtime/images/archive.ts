@@ -260,7 +260,12 @@ async function importAll(
     ready.push({ ...image, layers: await store.addLayers(diffIds, sources, lease) });
   }
   // Add the images last, so that a corrupt archive imports nothing.
-  return ready.map((image) => ({ ...store.add(image), tags: image.names.map(normalizeReference) }));
+  return Promise.all(
+    ready.map(async (image) => ({
+      ...(await store.add(image)),
+      tags: image.names.map(normalizeReference),
+    })),
+  );
 }
 
 /**

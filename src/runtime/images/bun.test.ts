@@ -19,7 +19,7 @@ test("a new Bun replaces the image, and the old layer stays while a container us
   const store = new ImageStore(dir);
   const old = Buffer.from("a layer of an earlier Bun");
   await store.buildLayer(digestOf(old), () => 0);
-  const before = store.add({
+  const before = await store.add({
     config: configOf([old]),
     names: [`${BUN_REPOSITORY}:latest`],
     pinned: true,

@@ -30,7 +30,7 @@ export async function ensureBunImage(
   using _lease = store.lease([layer]);
   if (!defers) await buildBunLayer(store, layer, host);
   if (present !== undefined) await store.remove(present.id, inUse());
-  return store.add({
+  return await store.add({
     config: config(layer, host),
     names: [BUN_IMAGE],
     pinned: true,

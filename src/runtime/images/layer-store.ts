@@ -1,6 +1,7 @@
 // The layers of one node. Each is a symbolic link to a directory in a pool, on which the node has a
 // lease. An unpooled layer has its directory in the link's place. Only the node's runtime
 // changes the links; the other nodes of the cluster read them.
+
 import {
   existsSync,
   lstatSync,
@@ -11,7 +12,7 @@ import {
   symlinkSync,
 } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative } from "node:path";
-import { syncDirectory } from "../../platform/files.ts";
+import { fsyncDirectory } from "../../platform/durable.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { LayerCache } from "./cache.ts";
@@ -113,8 +114,8 @@ export class LayerStore {
     const dirs = names.map((name) => this.#writableDirOf(name));
     await syncLayers(dirs);
     for (const dir of dirs.flatMap((dir) => [dir, join(dir, "leases")]))
-      if (existsSync(dir)) syncDirectory(dir);
-    syncDirectory(join(this.root, "layers"));
+      if (existsSync(dir)) await fsyncDirectory(dir);
+    await fsyncDirectory(join(this.root, "layers"));
   }
 
   /** The path by which a layer is read. */

@@ -171,7 +171,7 @@ describe.skipIf(lacks("root"))("a registry", () => {
     const { store, puller: p } = puller();
     const other = await tarOf([{ name: "c", content: "3" }]);
     await addTars(store, [other]);
-    store.add({ config: configOf([other]), names: ["other:1"] });
+    await store.add({ config: configOf([other]), names: ["other:1"] });
     const pull = p.pull(`127.0.0.1:${server.port}/a:1`);
     const { diff_ids } = (JSON.parse(parts.config.toString()) as ImageConfig).rootfs;
     await until(

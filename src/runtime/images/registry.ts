@@ -163,7 +163,7 @@ export class Puller {
       );
     // A slow pull must not take the tag back from a newer build.
     const getsTag = reference.digest === undefined && this.#latest.get(name) === resolved.digest;
-    return this.#store.add({
+    return await this.#store.add({
       config,
       configBytes,
       // The repo digest is the digest of the top-level manifest, which may be an index.

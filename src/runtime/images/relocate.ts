@@ -2,8 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { fsyncDirectory } from "../../platform/durable.ts";
 import { errorCode } from "../../platform/errors.ts";
-import { syncDirectory } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { LayerCache } from "./cache.ts";
 import { markDamaged, readLayerInfo } from "./layer-dir.ts";
@@ -100,7 +100,7 @@ export class Relocator {
       return { info: { ...known, ...summary }, key: digestHex(name) };
     });
     await syncLayers([pool.dirOf(copy.id)]);
-    syncDirectory(pool.dirOf(copy.id));
+    await fsyncDirectory(pool.dirOf(copy.id));
     return copy;
   }
 }

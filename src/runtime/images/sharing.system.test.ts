@@ -431,7 +431,7 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     writeFileSync(join(alone!, "a"), "a");
     const nodes = [...cluster("one"), cluster("alone")[0]];
     for (const node of nodes) {
-      node.add({ config: configOf([tar]), names: ["app:1"] });
+      await node.add({ config: configOf([tar]), names: ["app:1"] });
       using lease = node.lease([name]);
       await node.unshareLayers([name], lease);
       expect(statSync(fileOf(node, "app:1", "a")).nlink).toBe(1);

@@ -286,9 +286,9 @@ describe.skipIf(lacks("root"))("the store", () => {
       held = store.lease([digestOf(three)]);
       for (const tar of tars) await addTars(store, [tar]);
     }
-    store.add({ config: configOf([one, two]), names: ["a:1"] });
+    await store.add({ config: configOf([one, two]), names: ["a:1"] });
     const removal = store.remove("a:1");
-    const image = store.add({ config: configOf([three]), names: ["b:1"] });
+    const image = await store.add({ config: configOf([three]), names: ["b:1"] });
     held[Symbol.dispose]();
     await removal;
     expect(readdirSync(join(at, "layers"))).toEqual([digestOf(three).slice(7)]);
@@ -339,7 +339,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     ];
     const store = new ImageStore(at);
     for (const tar of tars) await addTars(store, [tar]);
-    const older = store.add({ config: configOf(tars), names: ["a:1"] });
+    const older = await store.add({ config: configOf(tars), names: ["a:1"] });
     // Earlier versions ignored the lower layers and wrote no "fits" file.
     for (const layer of older.layers) rmSync(join(at, "layers", layer.slice(7), "fits"));
 
@@ -366,7 +366,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     // Only a kubelet's pull returns before its layers are synced.
     const config = configOf(tars);
     const names = await store.addLayers(config.rootfs.diff_ids, sources, lease, false);
-    const image = store.add({ config, names: ["a:1"], layers: names, pulledByKubelet: true });
+    const image = await store.add({ config, names: ["a:1"], layers: names, pulledByKubelet: true });
     const marks = () =>
       image.layers
         .map((layer) => join(at, "layers", layer.slice(7), "unsynced"))

@@ -9,6 +9,7 @@
 //   tmp/                work in progress; emptied on open
 
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
 import {
@@ -17,8 +18,9 @@ import {
   parseReference,
   repository,
 } from "../../api/rules/image-reference.ts";
+import { fsync, fsyncDirectory } from "../../platform/durable.ts";
 import { errorCode } from "../../platform/errors.ts";
-import { readJson, writeDurable } from "../../platform/files.ts";
+import { readJson, writeAtomic, writeDurableStream } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { scanDirectorySync } from "../../platform/scan.ts";
 import { sum } from "../../platform/sum.ts";
@@ -103,6 +105,8 @@ export class ImageStore {
   readonly root: string;
   readonly transfers = new Transfers();
   readonly #images = new Map<string, ImageRecord>();
+  readonly #unsyncedBlobs = new Set<string>();
+  #lastSave: Promise<void> = Promise.resolve();
   readonly #configs = new Map<string, ImageConfig>();
   readonly #layers: LayerStore;
   readonly #sharing: Sharing;
@@ -342,7 +346,7 @@ export class ImageStore {
     const image = this.#images.get(id);
     if (image === undefined) throw new Error(`the image ${id} was removed meanwhile`);
     delete image.pulledByKubelet;
-    this.#save();
+    await this.#save();
   }
 
   /** Returns the layers of a stored image that starts with the same diff IDs. */
@@ -402,8 +406,11 @@ export class ImageStore {
     await removeGarbage([...unused].flatMap((name) => this.#layers.removeUnused(name)));
   }
 
-  /** Adds or renames an image whose layers are already stored. */
-  add(image: NewImage): ImageRecord {
+  /**
+   * Adds or renames an image whose layers are already stored. It is listed at once, and survives a
+   * power cut when this resolves.
+   */
+  async add(image: NewImage): Promise<ImageRecord> {
     const configBytes = image.configBytes ?? Buffer.from(JSON.stringify(image.config));
     const layers = [...(image.layers ?? image.config.rootfs.diff_ids)];
     const missing = layers.find((layer) => !this.hasLayer(layer));
@@ -448,7 +455,7 @@ export class ImageStore {
       ...(image.pulledByKubelet && !this.wasAddedByUser(id) && { pulledByKubelet: true }),
     };
     this.#images.set(id, record);
-    this.#save();
+    await this.#save();
     return record;
   }
 
@@ -464,7 +471,7 @@ export class ImageStore {
     const tag = byId ? undefined : normalizeReference(name);
     if (tag !== undefined && image.tags.some((t) => t !== tag) && image.tags.includes(tag)) {
       image.tags = image.tags.filter((t) => t !== tag);
-      this.#save();
+      await this.#save();
       return true;
     }
     this.#images.delete(image.id);
@@ -474,9 +481,9 @@ export class ImageStore {
       if (origin && !remaining.has(layer)) this.#sharing.openCache()?.withdraw(origin, layer);
     }
     // On a full disk the table is saved last. Until then it has an image without layers.
-    const isSaved = this.#trySave();
+    const isSaved = await this.#trySave();
     await this.collect(inUse);
-    if (!isSaved) this.#save();
+    if (!isSaved) await this.#save();
     await this.#checkLayers(image.layers.filter((layer) => remaining.has(layer)));
     return true;
   }
@@ -527,17 +534,18 @@ export class ImageStore {
     return join(this.root, "blobs/sha256", digestHex(digest));
   }
 
-  /** Stores a blob and returns its digest. */
+  /** Stores a blob, which the next save syncs, and returns its digest. */
   #put(bytes: Uint8Array): string {
     const digest = digestOf(bytes);
-    if (this.readBlob(digest) === undefined) writeDurable(this.#blob(digest), bytes);
+    if (this.readBlob(digest) === undefined) writeAtomic(this.#blob(digest), bytes);
+    this.#unsyncedBlobs.add(digest);
     return digest;
   }
 
   /** Returns false if the disk is full. */
-  #trySave(): boolean {
+  async #trySave(): Promise<boolean> {
     try {
-      this.#save();
+      await this.#save();
       return true;
     } catch (error) {
       if (errorCode(error) === "ENOSPC" || errorCode(error) === "EDQUOT") return false;
@@ -545,8 +553,31 @@ export class ImageStore {
     }
   }
 
-  #save(): void {
-    const table: Table = { version: 1, images: this.list() };
-    writeDurable(join(this.root, "images.json"), JSON.stringify(table, undefined, 1));
+  /** Syncs on the thread pool, because that takes seconds beside a busy disk. */
+  #save(): Promise<void> {
+    const saved = this.#lastSave.then(async () => {
+      const table: Table = { version: 1, images: this.list() };
+      const text = JSON.stringify(table, undefined, 1);
+      const blobs = [...this.#unsyncedBlobs];
+      for (const digest of blobs) await syncIfPresent(this.#blob(digest));
+      if (blobs.length > 0) await fsyncDirectory(join(this.root, "blobs/sha256"));
+      for (const digest of blobs) this.#unsyncedBlobs.delete(digest);
+      await writeDurableStream(join(this.root, "images.json"), 0o644, async (file) => {
+        await file.chmod(0o644);
+        await file.writeFile(text);
+      });
+    });
+    // The caller gets the error.
+    this.#lastSave = saved.catch(() => {});
+    return saved;
   }
+}
+
+/** The blob's image may have been removed meanwhile. */
+async function syncIfPresent(path: string): Promise<void> {
+  await using file = await open(path, "r").catch((error: unknown) => {
+    if (errorCode(error) !== "ENOENT") throw error;
+    return undefined;
+  });
+  if (file) await fsync(file);
 }
