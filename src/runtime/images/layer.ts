@@ -19,6 +19,7 @@ import {
   writeSync,
 } from "node:fs";
 import { posix } from "node:path";
+import { isUtf8 } from "../../platform/buffer.ts";
 import {
   getXattr,
   listXattrs,
@@ -31,6 +32,7 @@ import {
 } from "../../platform/ffi.ts";
 import { isWithin } from "../../platform/is-within.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
 import { bytesOf, quoted, resolveSymlinks, toByteString } from "./bytes.ts";
 import {
   isWhiteout,
@@ -117,6 +119,11 @@ class LayerWriter {
     if (name === "." || name === "") return;
     if (name === ".." || name.startsWith("../"))
       throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
+    // Deno would replace such bytes, and so rename the file.
+    if (isDeno && ![name, entry.linkname].every((each) => isUtf8(bytesOf(each))))
+      throw new Error(
+        `Deno cannot create ${quoted(name)}, whose name or link is not UTF-8: use Bun for this image`,
+      );
     const directory = await this.#resolveDir(posix.dirname(`/${name}`));
     const base = posix.basename(name);
     if (base === OPAQUE_MARK)
