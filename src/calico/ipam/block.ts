@@ -52,12 +52,16 @@ export function newBlock(
 const ordinalOf = ({ cidr }: BlockSpec, { value }: Address) =>
   Number(value - parseNetwork(cidr).base);
 const addressOf = ({ cidr }: BlockSpec, ordinal: number) => nthAddress(parseNetwork(cidr), ordinal);
+/** The API accepts a block whose lists do not fit its CIDR, and all pods of a node read every block. */
+const isOrdinalOf = ({ cidr }: BlockSpec, ordinal: number): boolean =>
+  ordinal >= 0 && ordinal < addressCount(parseNetwork(cidr));
 const isReserved = (address: Address, reserved: readonly Network[]) =>
   reserved.some((network) => contains(network, address));
 
 /** Returns the unreserved free addresses in allocation order. */
 export const freeAddresses = (block: BlockSpec, reserved: readonly Network[]): Address[] =>
   block.unallocated
+    .filter((ordinal) => isOrdinalOf(block, ordinal))
     .map((ordinal) => addressOf(block, ordinal))
     .filter((address) => !isReserved(address, reserved));
 
@@ -109,7 +113,7 @@ export interface Allocation {
 export const allocationsOf = (block: BlockSpec): Allocation[] =>
   block.allocations.flatMap((index, ordinal) => {
     const attribute = index === null ? undefined : block.attributes[index];
-    return attribute && attribute.releasedAt === undefined
+    return attribute && attribute.releasedAt === undefined && isOrdinalOf(block, ordinal)
       ? [{ address: addressOf(block, ordinal), attribute }]
       : [];
   });

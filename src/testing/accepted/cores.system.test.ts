@@ -1,10 +1,14 @@
 // No object that the API accepts makes a core fail, or gives rules that nft refuses.
 // test/e2e/health/accepted-objects.test.ts gives the same objects to a cluster.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
+import { formatAddress } from "../../api/rules/ip.ts";
 import { loopbackUser } from "../../apiserver/model/request.ts";
 import { install } from "../../calico/install.ts";
+import { Ipam } from "../../calico/ipam/mod.ts";
 import { calicoCrds } from "../../calico/resources/all.ts";
+import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { gatewayApiCrds, installCrds } from "../../gateway/crds/mod.ts";
 import { run } from "../../platform/process.ts";
@@ -33,7 +37,11 @@ let kinds: Awaited<ReturnType<typeof servedKinds>>;
 beforeAll(async () => {
   server = await startApiServer({ serviceCidr: "10.96.0.0/16,fd00:10:96::/112" });
   api = server.api.transport(loopbackUser);
-  await Promise.all([install(api, { podNetworks: [], reserved: [] }), installCrds(api)]);
+  await Promise.all([
+    install(api, { podNetworks: ["10.244.0.0/16"], reserved: [] }),
+    installCrds(api),
+  ]);
+  await api.create(nodes, { metadata: { name: NODE } });
   kinds = await until("the CRDs are served", async () => {
     const served = await servedKinds(api);
     return served.length === kindSamples.length && served;
@@ -75,3 +83,18 @@ describe.each(batches(2000))("the objects of seed %d (%d)", (batchSeed, size) =>
   test("give the gateway a routing table", () => planGateway(objects));
   test("give BGP and the overlay a configuration", () => planRoutes(objects));
 });
+
+test.each(batches(2000))(
+  "Calico's IPAM assigns an address beside the objects of seed %d",
+  async (batchSeed, size) => {
+    await using batch = new Batch(api, { ...target, isLive: true }, -batchSeed);
+    const ofIpam = kinds.filter(({ kind }) => /^(IP|BlockAffinity)/.test(kind));
+    await batch.fill(ofIpam, Math.ceil(size / 10));
+    const ipam = new Ipam(api);
+    const address = await ipam.assign({ handle: "pod", node: NODE, family: "IPv4" });
+    expect(formatAddress(address)).toStartWith("10.244.");
+    await ipam.allocationsOn(NODE);
+    await ipam.releaseHandle("pod");
+    await ipam.releaseBlocksOutsidePools();
+  },
+);
