@@ -92,6 +92,13 @@ export function kubeletOptionsOf(
   };
 }
 
+/** Unless it is isolated, the first node reaches its machine's workers from another IP than its own. */
+function firstNodeAsNeighbor({ index, dir }: NodeDescription["host"]): ProxyOptions["neighbor"] {
+  const cluster = index > 0 ? new DataDir(dirname(dir)).read() : undefined;
+  if (!cluster?.hostCidr || cluster.firstNodeIp) return undefined;
+  return { source: hostNetwork(cluster.hostCidr).gateway, nodeIP: firstNodeAddress(cluster) };
+}
+
 export function proxyOptionsOf(
   { credentials, host, settings }: NodeDescription,
   { datapath, network, kernel }: Networking,
@@ -121,15 +128,7 @@ export function proxyOptionsOf(
     pools: network.pools,
     podLinks: network.podLinks,
     hostCidrs,
-    // The first node's IP is on its pod bridge, and it reaches the workers over another one.
-    ...(cluster.hostCidr &&
-      host.index > 0 &&
-      !cluster.firstNodeIp && {
-        neighbor: {
-          source: hostNetwork(cluster.hostCidr).gateway,
-          nodeIP: firstNodeAddress(cluster),
-        },
-      }),
+    neighbor: firstNodeAsNeighbor(host),
     nodeCidrs: cluster.hostCidr ? [cluster.hostCidr] : [],
     ...(network.masquerades ? { masqueradeCidrs: routesForHosts ? hostCidrs : [] } : {}),
     // Like an unallocated cluster IP, a simulated pod is rejected on the node.
