@@ -14,6 +14,12 @@ export interface Pattern {
 
 export const proxyDifferences: readonly Row<Pattern>[] = [
   {
+    difference:
+      "A `rewrite-target` that equals its Ingress's prefix rewrites nothing, an `Exact` path `/` is served on a host with regular expressions, and a `rewrite-target` applies to an Ingress without rules.",
+    reason:
+      "ingress-nginx sends every path below the prefix to the target, lets its default backend hide that path, and ignores that target.",
+  },
+  {
     accepts: [{ traits: ["ambiguous dot segment"], path: /^status$/, ours: /^400 from/ }],
     difference: "A path with `..` beside `;`, `\\` or an escaped slash gets a 400.",
     reason:

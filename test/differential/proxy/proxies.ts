@@ -68,6 +68,18 @@ function spawn(
   };
 }
 
+/** @param http the directives of the `http` block */
+export function spawnNginx(http: string): AsyncDisposable {
+  const config = (dir: string): string => {
+    const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+      (name) => `${name}_temp_path ${dir}/${name};`,
+    );
+    return `daemon off; master_process off; pid ${dir}/pid; error_log stderr emerg; events {}
+      http { access_log off; ${paths.join(" ")} ${http} }`;
+  };
+  return spawn(config, (file) => ["nginx", "-e", "stderr", "-c", file]);
+}
+
 const hostPattern = (host: string) => `^[^.]+${host.slice(1).replaceAll(".", "\\.")}$`;
 
 export function startNginx(sites: readonly Site[], backends: readonly number[]): RunningProxy {
@@ -86,20 +98,15 @@ export function startNginx(sites: readonly Site[], backends: readonly number[]):
     );
     return `server { listen 127.0.0.1:${port}; listen 127.0.0.1:${http2Port}; server_name ${name}; ${blocks.join(" ")} }`;
   };
-  const config = (
-    dir: string,
-  ) => `daemon off; master_process off; pid ${dir}/pid; error_log stderr emerg; events {}
-http {
-  access_log off; ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${dir}/${name};`).join(" ")}
+  const http = `
   client_max_body_size 0; client_body_buffer_size 1m; proxy_buffering off; proxy_http_version 1.1; proxy_redirect off;
   map $http_upgrade $connection_upgrade { default upgrade; "" ""; }
   proxy_set_header Host $http_host; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $connection_upgrade;
   proxy_set_header X-Real-IP $remote_addr; proxy_set_header X-Forwarded-For $remote_addr; proxy_set_header Proxy "";
   proxy_set_header X-Forwarded-Host $http_host; proxy_set_header X-Forwarded-Proto $scheme;
   server { listen 127.0.0.1:${port} default_server; listen 127.0.0.1:${http2Port} http2 default_server; return 404; }
-  ${sites.map(server).join("\n")}
-}`;
-  return { port, http2Port, ...spawn(config, (file) => ["nginx", "-e", "stderr", "-c", file]) };
+  ${sites.map(server).join("\n")}`;
+  return { port, http2Port, ...spawnNginx(http) };
 }
 
 export function startTraefik(sites: readonly Site[], backends: readonly number[]): RunningProxy {
