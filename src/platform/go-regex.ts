@@ -8,7 +8,7 @@ const engine = () =>
     : require("./re2.ts")) as typeof import("./re2.ts");
 
 /** Throws for an invalid pattern. */
-export const compileGoRegex = (pattern: string): RE2JS => engine().RE2JS.compile(pattern);
+export const compileGoRegex = (pattern: string): RE2JS => engine().compileRE2(pattern);
 
 /** The first match and its groups. A group that took no part in it is empty. */
 export function findSubmatch(pattern: RE2JS, text: string): string[] | undefined {

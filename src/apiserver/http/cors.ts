@@ -1,8 +1,9 @@
 // Implements --cors-allowed-origins. As upstream, CORS precedes authentication, because a preflight
 // has no credentials.
 
-import { RE2JS } from "re2js";
+import type { RE2JS } from "re2js";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { compileRE2 } from "../../platform/re2.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import {
@@ -33,7 +34,7 @@ function compile(pattern: string): RE2JS {
       "it does not pin to start/end of host in the origin header, as //example\\.com(:|$) does",
     );
   try {
-    return RE2JS.compile(pattern);
+    return compileRE2(pattern);
   } catch (error) {
     throw invalid((error as Error).message);
   }

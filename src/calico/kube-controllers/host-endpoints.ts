@@ -1,6 +1,6 @@
 // Computes a node's automatic HostEndpoints, with the same names, labels and addresses as
 // upstream's calico-kube-controllers.
-import { RE2JS } from "re2js";
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { matches } from "../../api/rules/calico-selector.ts";
@@ -12,6 +12,7 @@ import {
   parseAddress,
   parseNetwork,
 } from "../../api/rules/ip.ts";
+import { compileRE2 } from "../../platform/re2.ts";
 import { type CalicoHostEndpoint, DEFAULT_ALLOW_PROFILE } from "../felix/convert/calico.ts";
 import type { AutoHostEndpoints, HostEndpointTemplate } from "../resources/kube-controllers.ts";
 import { digestOf } from "./digest.ts";
@@ -107,7 +108,7 @@ function fromTemplate(node: coreV1.Node, template: HostEndpointTemplate): Calico
     nodeSelector = "",
   } = template;
   const networks = interfaceCIDRs.map(parseNetwork);
-  const pattern = interfacePattern ? RE2JS.compile(interfacePattern) : undefined;
+  const pattern = interfacePattern ? compileRE2(interfacePattern) : undefined;
   if (pattern && !generateName) throw new Error("interfacePattern needs a generateName");
   if (!matches(parseSelector(nodeSelector), [node.metadata.labels ?? {}])) return [];
   const matchingAddresses = addressesOf(node).filter((address) =>

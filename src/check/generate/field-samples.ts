@@ -1,7 +1,8 @@
 // Derives samples from the schema of the field in which a value lands. A schema does not have all
 // the rules of a field, so there can be several samples, among which the API server decides.
-import { RE2JS } from "re2js";
+
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
+import { compileRE2 } from "../../platform/re2.ts";
 import { ANY_KEY, fieldsOf, type Landing } from "./outline.ts";
 import { sampleNameOf, samplePortOf, samplesFor } from "./samples.ts";
 import { conforms, type Shape, shapeOf } from "./shapes.ts";
@@ -53,7 +54,7 @@ const samplesByTitle: Readonly<Record<string, (name: string) => object>> = {
 
 function matches(pattern: string, text: string): boolean {
   try {
-    return RE2JS.compile(pattern).matcher(text).find();
+    return compileRE2(pattern).matcher(text).find();
   } catch {
     // The API server reports the CRD.
     return false;

@@ -1,6 +1,7 @@
 // Parses the template plugin: `template CLASS TYPE [ZONE...] { ... }`.
-import { RE2JS } from "re2js";
+
 import { compileGoTemplate } from "../../api/template/run.ts";
+import { compileRE2 } from "../../platform/re2.ts";
 import type { RecordTemplate, TemplateConfig } from "../model/config.ts";
 import { typeNumber } from "../model/types.ts";
 import type { Directive } from "./parser.ts";
@@ -54,7 +55,7 @@ export function parseTemplate(directive: Directive, blockZones: readonly string[
     fallthrough: [],
   };
   parseOptions(directive, {
-    match: addTo(config.patterns, (text) => RE2JS.compile(text)),
+    match: addTo(config.patterns, (text) => compileRE2(text)),
     answer: addTo(config.answers, compileRecord),
     authority: addTo(config.authorities, compileRecord),
     additional: addTo(config.additionals, compileRecord),
@@ -68,6 +69,6 @@ export function parseTemplate(directive: Directive, blockZones: readonly string[
     // As in CoreDNS, the target of a CNAME is looked up without this option too.
     upstream: () => {},
   });
-  if (config.patterns.length === 0) config.patterns.push(RE2JS.compile(".*"));
+  if (config.patterns.length === 0) config.patterns.push(compileRE2(".*"));
   return config;
 }
