@@ -18,7 +18,7 @@ export interface RankedPath {
 
 /**
  * Compiles a path that is not a regex. An Exact path ranks highest, followed by the longest prefix.
- * For an ingress-nginx class, ImplementationSpecific is a string prefix: /foo also matches /foobar.
+ * For an ingress-nginx class, the slash at the end of a prefix counts: /foo/ does not match /foo.
  */
 export function literalPath(
   { path = "", pathType }: networking.HTTPIngressPath,
@@ -27,11 +27,14 @@ export function literalPath(
   const exact = exactPath(path);
   if (pathType === "Exact") return { match: exact, rank: Number.MAX_SAFE_INTEGER };
   const match =
-    useNginxDefaults && pathType !== "Prefix" && path.length > 1
+    useNginxDefaults && withoutSlash(path) !== undefined
       ? ({ type: "start", value: exact.value } as const)
       : pathPrefix(path);
   return { match, rank: match.value.length };
 }
+
+/** "/foo" for "/foo/", which nginx redirects there. Undefined for other paths. */
+export const withoutSlash = (path: string): string | undefined => /^(\/.+)\/$/.exec(path)?.[1];
 
 /**
  * ingress-nginx anchors the expression at the start and ignores case, regardless of the pathType,

@@ -1,4 +1,4 @@
-// The rules and certificates of all served Ingresses.
+// The rules of all served Ingresses. None changes a host for which it has no rule.
 
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { keyOf } from "../../client/resources.ts";
@@ -8,27 +8,29 @@ import { percentEncode } from "../model/paths.ts";
 import type {
   Action,
   Backend,
-  Certificate,
   FilterStep,
   Listener,
   Rule,
   RuleSource,
   Target,
 } from "../model/table.ts";
+import { compileTemplate } from "../model/template.ts";
 import { foreignAnnotations, isCanary } from "./annotations.ts";
 import { type ClosedHost, closedHosts } from "./closed-hosts.ts";
+import { hostsOf, IngressCertificates, wildcardOf } from "./ingress-certificates.ts";
 import {
   invalidRegexFallbackPath,
   literalPath,
   type RankedPath,
   regexPath,
+  withoutSlash,
 } from "./ingress-paths.ts";
-import { toByteString } from "./matches.ts";
+import { exactPath, toByteString } from "./matches.ts";
 import type { Plan, Snapshot } from "./model.ts";
 import { type Affinity, backendsOf } from "./nginx-balancing.ts";
 import { type IngressOptions, readIngressOptions } from "./nginx-options.ts";
 import { literalPrefix } from "./pattern.ts";
-import { isProblem, resolveBackend, resolveSecret } from "./references.ts";
+import { isProblem, resolveBackend } from "./references.ts";
 import { RESTRICTION_REMEDY } from "./refusal.ts";
 
 /**
@@ -43,14 +45,16 @@ interface Entry {
   readonly options: IngressOptions;
   /** The path. As in ingress-nginx, an empty one becomes "/". */
   readonly path: string;
-  readonly backend: networking.IngressBackend;
+  /** Undefined for the paths that no rule of an ingress-nginx host serves. */
+  readonly backend: networking.IngressBackend | undefined;
   canary?: Entry;
 }
 
-const hostsOf = ({ spec }: networking.Ingress): string[] =>
-  spec?.rules?.length ? spec.rules.map(({ host = "" }) => host) : [""];
-const tlsHostsOf = (ingress: networking.Ingress, { hosts }: networking.IngressTLS): string[] =>
-  hosts?.length ? hosts : hostsOf(ingress);
+interface PathEntry extends Entry {
+  readonly host: string;
+  readonly ingressPath: networking.HTTPIngressPath;
+}
+
 const pathsOf = ({ spec }: networking.Ingress) =>
   (spec?.rules ?? []).flatMap(({ host = "", http }) =>
     (http?.paths ?? []).map((path) => ({ host, path })),
@@ -62,6 +66,30 @@ const sourceOf = ({ metadata: { namespace = "", name = "" } }: networking.Ingres
 });
 
 const anyPath: Rule["match"] = { path: { type: "prefix", value: "" }, singleLabelWildcard: true };
+
+const ROOT: networking.HTTPIngressPath = { path: "/", pathType: "Prefix", backend: {} };
+
+const addSlash: FilterStep = {
+  type: "redirectTo",
+  status: 301,
+  location: compileTemplate("$scheme://$http_host$uri/$is_args$args"),
+};
+
+const exactly = (hostname: string, path: string, action: Action): Rule => ({
+  hostname,
+  match: { path: exactPath(path), singleLabelWildcard: true },
+  action,
+});
+
+const redirecting = (ingress: networking.Ingress, redirect: FilterStep): Action => ({
+  source: sourceOf(ingress),
+  targets: [{ weight: 1, filters: [redirect], backend: 500 }],
+  policy: {},
+});
+
+/** The order of nginx's locations: the longest path first, and then the last in the alphabet. */
+const byLocation = ({ path: a }: Entry, { path: b }: Entry): number =>
+  b.length - a.length || Number(a < b) - Number(a > b);
 
 const unavailable = (ingress: networking.Ingress, unavailableReason: string): Action => ({
   source: sourceOf(ingress),
@@ -75,21 +103,24 @@ const unavailable = (ingress: networking.Ingress, unavailableReason: string): Ac
  * app.example.com.
  */
 const hasHost = (hostnames: ReadonlySet<string>, host: string): boolean =>
-  host !== "" && (hostnames.has(host) || hostnames.has(host.replace(/^[^.]+/, "*")));
+  host !== "" && (hostnames.has(host) || hostnames.has(wildcardOf(host)));
 
 export class IngressTable {
-  readonly certificates = new Map<string, Certificate[]>();
+  readonly certificates: IngressCertificates;
   readonly #snapshot: Snapshot;
   readonly #plan: Plan;
   /** The paths of all served Ingresses, keyed by `pathId`. */
-  readonly #paths = new Map<
-    string,
-    Entry & { host: string; ingressPath: networking.HTTPIngressPath }
-  >();
-  readonly #defaults: Entry[] = [];
-  readonly #appRoots = new Map<string, Rule>();
+  readonly #paths = new Map<string, PathEntry>();
+  /** The default backend of each host. */
+  readonly #defaults = new Map<string, Entry>();
+  /**
+   * The hosts of ingress-nginx's classes, each with the entry for its remaining paths. As the
+   * servers of nginx, they leave no request to the rules for a wildcard or for any host.
+   */
+  readonly #servers = new Map<string, Entry>();
+  /** The redirect of each host's root, from an Ingress that has no ingress-nginx class. */
+  readonly #appRoots = new Map<string, IngressOptions>();
   readonly #regexHosts = new Set<string>();
-  readonly #tlsHosts = new Set<string>();
   readonly #closedHosts: ReadonlyMap<string, ClosedHost>;
 
   /**
@@ -99,6 +130,7 @@ export class IngressTable {
   constructor(snapshot: Snapshot, plan: Plan, served: readonly networking.Ingress[]) {
     this.#snapshot = snapshot;
     this.#plan = plan;
+    this.certificates = new IngressCertificates(snapshot, (...args) => this.warn(...args));
     this.#closedHosts = closedHosts(snapshot.ignoreRestrictions ? [] : served);
     const hosts = new Set(served.flatMap(hostsOf));
     const canaries: IngressOptions[] = [];
@@ -114,6 +146,7 @@ export class IngressTable {
           "Sending no requests to this canary Ingress: use an HTTPRoute with weights",
         );
     }
+    this.#completeServers();
     for (const options of canaries) this.#addCanary(options);
   }
 
@@ -122,28 +155,56 @@ export class IngressTable {
   }
 
   listener(): Listener {
-    const ranked = [...this.#paths.values()].map((entry) =>
-      this.#rankedRule(entry, entry.host, entry.ingressPath),
+    const entries = [...this.#paths.values()].sort(byLocation);
+    const ranked = entries.map((entry) => this.#rankedRule(entry));
+    const [exact, wider] = [true, false].map((isExact) =>
+      ranked
+        .filter(({ rule }) => (rule.match.path.type === "exact") === isExact)
+        .sort((a, b) => b.rank - a.rank)
+        .map(({ rule }) => rule),
     );
-    const defaults = this.#defaults.flatMap((entry) =>
-      hostsOf(entry.options.ingress).map((host) => this.#defaultRule(entry, host)),
-    );
-    // The default backend of an Ingress with rules also serves the hosts that no Ingress names, but
-    // that must not lead around a closed host.
-    const catchAllRules = this.#defaults
-      .filter(
-        ({ options }) => !hostsOf(options.ingress).some((host) => this.#closedHosts.has(host)),
-      )
-      .map((entry) => this.#defaultRule(entry, ""));
-    const rules = [
-      ...this.#appRoots.values(),
-      ...ranked.sort((a, b) => b.rank - a.rank).map(({ rule }) => rule),
-    ];
+    const defaultRules = (byHost: ReadonlyMap<string, Entry>): Rule[] =>
+      [...byHost].map(([hostname, entry]) => ({
+        hostname,
+        match: anyPath,
+        action: this.#action(entry, hostname),
+        isDefault: true,
+      }));
     return {
       hostname: "",
-      rules: [...rules, ...this.#closingRules()],
-      defaults: [...defaults, ...catchAllRules],
+      rules: [
+        ...this.#appRootRules(entries),
+        ...exact!,
+        ...this.#slashRules(entries),
+        ...wider!,
+        ...this.#closingRules(),
+        ...defaultRules(this.#servers),
+      ],
+      defaults: defaultRules(this.#defaults),
     };
+  }
+
+  /** In ingress-nginx, `app-root` comes with a location, and so the first location's wins. */
+  #appRootRules(entries: readonly PathEntry[]): Rule[] {
+    const located = [
+      ...entries.map((entry) => [entry.host, entry] as const),
+      ...this.#servers,
+    ].flatMap(([host, { options }]) =>
+      options.useNginxDefaults ? [[host, options] as const] : [],
+    );
+    return [...this.#appRoots, ...located].flatMap(([host, { ingress, filters }]) =>
+      filters.appRoot ? exactly(host, "/", redirecting(ingress, filters.appRoot)) : [],
+    );
+  }
+
+  /** nginx redirects /docs to a location /docs/, unless /docs is a location too. */
+  #slashRules(entries: readonly PathEntry[]): Rule[] {
+    return entries.flatMap(({ host, path, options }) => {
+      const bare = withoutSlash(path);
+      if (!bare || !options.useNginxDefaults || this.#regexHosts.has(host)) return [];
+      if (this.#paths.has(pathId(host, { ...ROOT, path: bare }, options))) return [];
+      return exactly(host, bare, redirecting(options.ingress, addSlash));
+    });
   }
 
   /**
@@ -178,7 +239,7 @@ export class IngressTable {
     for (const { host, path: ingressPath } of pathsOf(ingress)) {
       const path = ingressPath.path || "/";
       const id = pathId(host, ingressPath, options);
-      const owner = this.#paths.get(id)?.options.ingress;
+      const owner = (this.#paths.get(id) ?? this.#catchAllAt(id, options))?.options.ingress;
       if (owner)
         this.warn(
           ingress,
@@ -188,43 +249,44 @@ export class IngressTable {
       else this.#paths.set(id, { options, path, backend: ingressPath.backend, host, ingressPath });
       if (!owner && filters.isRegex(path)) this.#regexHosts.add(host);
     }
-    const { defaultBackend: backend, tls = [] } = ingress.spec ?? {};
-    if (backend) this.#defaults.push({ options, path: "/", backend });
-    if (filters.appRoot)
-      for (const host of hostsOf(ingress)) this.#addAppRoot(ingress, host, filters.appRoot);
-    for (const entry of tls) this.#addCertificate(ingress, entry);
+    if (options.useNginxDefaults) this.certificates.addAsNginx(ingress);
+    else this.certificates.add(ingress);
+    for (const host of new Set(hostsOf(ingress))) this.#addHost(options, host);
   }
 
-  #addAppRoot(ingress: networking.Ingress, hostname: string, redirect: FilterStep): void {
-    const action: Action = {
-      source: sourceOf(ingress),
-      targets: [{ weight: 1, filters: [redirect], backend: 500 }],
-      policy: {},
-    };
-    if (!this.#appRoots.has(hostname))
-      this.#appRoots.set(hostname, {
-        hostname,
-        match: { path: { type: "exact", value: "/" }, singleLabelWildcard: true },
-        action,
-      });
+  #catchAllAt(id: string, options: IngressOptions): Entry | undefined {
+    const entry = this.#defaults.get("");
+    const isRoot = options.useNginxDefaults && id === pathId("", ROOT, options);
+    return isRoot && entry?.options.useNginxDefaults ? entry : undefined;
   }
 
-  #addCertificate(ingress: networking.Ingress, entry: networking.IngressTLS): void {
-    const hosts = tlsHostsOf(ingress, entry);
-    for (const host of hosts) this.#tlsHosts.add(host);
-    if (!entry.secretName) return;
-    const certificate = resolveSecret(
-      this.#snapshot,
-      `${ingress.metadata.namespace}/${entry.secretName}`,
-    );
-    if (isProblem(certificate))
-      return this.warn(
-        ingress,
-        "InvalidCertificate",
-        `${certificate.message}; using a self-signed certificate`,
-      );
-    for (const host of hosts)
-      this.certificates.set(host, [...(this.certificates.get(host) ?? []), certificate]);
+  #addHost(options: IngressOptions, host: string): void {
+    const { ingress, filters, useNginxDefaults } = options;
+    const { defaultBackend: backend, rules } = ingress.spec ?? {};
+    const entry: Entry = { options, path: "/", backend };
+    if (!useNginxDefaults) {
+      if (filters.appRoot) this.#appRoots.getOrInsert(host, options);
+      if (backend) this.#defaults.getOrInsert(host, entry);
+    } else if (!rules?.length) {
+      // There, the oldest Ingress without rules even replaces the path / of a rule without a host.
+      if (this.#defaults.getOrInsert(host, entry) === entry)
+        this.#paths.delete(pathId(host, ROOT, options));
+    } else if ((host === "" || this.#servers.getOrInsert(host, entry) !== entry) && backend) {
+      const taker =
+        host === "" ? "only an Ingress without rules" : "only the host's oldest Ingress";
+      const message = `Ignoring the default backend for ${host || "*"}: as in ingress-nginx, ${taker} sets it`;
+      this.warn(ingress, "PathConflict", message);
+    }
+  }
+
+  /** Gives the remaining paths of each server to a path / or to another class's default backend. */
+  #completeServers(): void {
+    for (const [host, entry] of this.#servers)
+      if (this.#paths.has(pathId(host, ROOT, entry.options))) this.#servers.delete(host);
+      else if (entry.options.filters.isRegex("/")) this.#regexHosts.add(host);
+    for (const [host, entry] of this.#defaults)
+      if (this.#servers.has(host) && !this.#servers.get(host)!.backend)
+        this.#servers.set(host, entry);
   }
 
   #addCanary(options: IngressOptions): void {
@@ -246,12 +308,8 @@ export class IngressTable {
       attach(this.#paths.get(pathId(host, path, options)), host + (path.path || "/"), path.backend);
     const backend = ingress.spec?.defaultBackend;
     const [host] = hostsOf(ingress);
-    if (backend)
-      attach(
-        this.#defaults.find((entry) => hostsOf(entry.options.ingress).includes(host!)),
-        "the default backend",
-        backend,
-      );
+    const primary = this.#servers.get(host!) ?? this.#defaults.get(host!);
+    if (backend) attach(primary?.backend && primary, "the default backend", backend);
     const ignored = foreignAnnotations({ metadata: { annotations: options.unhandledAnnotations } });
     if (ignored.length > 0)
       this.warn(
@@ -261,12 +319,8 @@ export class IngressTable {
       );
   }
 
-  #rankedRule(
-    entry: Entry,
-    hostname: string,
-    ingressPath: networking.HTTPIngressPath,
-  ): { rule: Rule; rank: number } {
-    const { options, path } = entry;
+  #rankedRule(entry: PathEntry): { rule: Rule; rank: number } {
+    const { options, path, host: hostname, ingressPath } = entry;
     const ranked = ({ match, rank }: RankedPath, action: Action) => ({
       rule: { hostname, match: { path: match, singleLabelWildcard: true }, action },
       rank,
@@ -286,7 +340,12 @@ export class IngressTable {
       );
     }
     try {
-      return ranked(regexPath(path), this.#action(entry, hostname));
+      // A prefix leaves its own path to an Exact one, also when both then become expressions.
+      const exactId = pathId(hostname, { ...ingressPath, pathType: "Exact" }, options);
+      const isBelow =
+        (this.#paths.get(exactId) ?? entry) !== entry && !options.filters.isRegex(path);
+      const { match } = regexPath(isBelow ? path.replace(/\/?$/, "/") : path);
+      return ranked({ ...regexPath(path), match }, this.#action(entry, hostname));
     } catch (error) {
       if (!(error instanceof UnsupportedValue)) throw error;
       this.warn(
@@ -302,10 +361,6 @@ export class IngressTable {
     }
   }
 
-  #defaultRule(entry: Entry, hostname: string): Rule {
-    return { hostname, match: anyPath, action: this.#action(entry, hostname) };
-  }
-
   /** @throws {UnsupportedValue} */
   #action(entry: Entry, host: string): Action {
     const { options, path, canary } = entry;
@@ -317,10 +372,11 @@ export class IngressTable {
       (isAcme && closed?.allowsAcme ? undefined : closed?.unavailableReason);
     const filters = options.filters.stepsFor(
       toByteString(path),
-      isAcme ? "exempt" : hasHost(this.#tlsHosts, host),
+      isAcme ? "exempt" : this.certificates.hasTls(host),
     );
     const target = (targetEntry: Entry, { hashBy, cookie }: Affinity): Target => {
-      const found = this.#backend(targetEntry);
+      if (!targetEntry.backend) return { weight: 1, filters, backend: 404 };
+      const found = this.#backend(targetEntry.options.ingress, targetEntry.backend);
       const cookiePath = options.filters.isRegex(path)
         ? "/"
         : percentEncode(toByteString(path), /[^!-:<-~]/g);
@@ -354,7 +410,7 @@ export class IngressTable {
     };
   }
 
-  #backend({ options: { ingress }, backend: { service } }: Entry): Backend | 503 {
+  #backend(ingress: networking.Ingress, { service }: networking.IngressBackend): Backend | 503 {
     const found = service
       ? resolveBackend(
           this.#snapshot,

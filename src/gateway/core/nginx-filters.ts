@@ -1,5 +1,7 @@
 // The annotations of ingress-nginx that redirect or change requests and responses.
-import type { AnnotationStep, StaticCors } from "../model/table.ts";
+
+import type { AnnotationStep, Pattern, StaticCors } from "../model/table.ts";
+import { withGroupNumbers } from "../model/template.ts";
 import {
   type AnnotationReader,
   bool,
@@ -70,7 +72,7 @@ function readRedirect(
  * redirect. The request's query string is appended to the target's query string, unless the target
  * ends in "?".
  */
-const rewriteTarget: Parser<(path: string) => AnnotationStep> = (target) => {
+function rewriteStep(target: string, groups: Pattern): AnnotationStep {
   const keepsQuery = !target.endsWith("?");
   const text = regexValidator(/^\S*$/, "a path or URL")(keepsQuery ? target : target.slice(0, -1));
   if (ABSOLUTE_URL.test(text)) {
@@ -81,25 +83,28 @@ const rewriteTarget: Parser<(path: string) => AnnotationStep> = (target) => {
         ? url + (url.includes("?") ? "&" : "?") + variables.query.slice(1)
         : url;
     };
-    return (path) => ({
-      type: "redirectTo",
-      status: 302,
-      location: withQuery,
-      groups: compilePattern(path, "location"),
-    });
+    return { type: "redirectTo", status: 302, location: withQuery, groups };
   }
   const queryStart = text.indexOf("?");
   const parts =
     queryStart < 0
       ? { path: template(text) }
       : { path: template(text.slice(0, queryStart)), query: template(text.slice(queryStart + 1)) };
-  return (path) => ({
-    type: "setPath",
-    groups: compilePattern(path, "location"),
-    ...parts,
-    keepsQuery,
-  });
-};
+  return { type: "setPath", groups, ...parts, keepsQuery };
+}
+
+/** @param paths all of the Ingress, whose named groups the target may use */
+function rewriteTarget(target: string, paths: readonly string[]): (path: string) => AnnotationStep {
+  const found = paths.flatMap((path) => [...path.matchAll(/\(\?P?<(\w+)>/g)]);
+  const names = new Set(found.map(([, name]) => name!));
+  const stepFor = (path: string): AnnotationStep => {
+    const groups = compilePattern(path, "location");
+    return rewriteStep(withGroupNumbers(target, names, groups.groupNumbers), groups);
+  };
+  // Throws now if the target is invalid.
+  stepFor("/");
+  return stepFor;
+}
 
 /** The filters of one Ingress. */
 export class Filters {
@@ -120,13 +125,13 @@ export class Filters {
    * @param useNginxDefaults whether to apply ingress-nginx's defaults: the HTTPS redirect and the
    *   extra request headers
    */
-  constructor(reader: AnnotationReader, useNginxDefaults: boolean) {
+  constructor(reader: AnnotationReader, useNginxDefaults: boolean, paths: readonly string[]) {
     const root = reader.get("app-root", (path) =>
       template(`$scheme://$http_host${regexValidator(/^\/\S+$/, "a path below /")(path)}`),
     );
     this.appRoot = root && { type: "redirectTo", status: 302, location: root };
     this.#useRegex = reader.get("use-regex", bool) ?? false;
-    this.#rewrite = reader.get("rewrite-target", rewriteTarget);
+    this.#rewrite = reader.get("rewrite-target", (target) => rewriteTarget(target, paths));
     this.#target = this.#rewrite && reader.peek("rewrite-target");
     const prefix = reader.get("x-forwarded-prefix", template);
     this.#forwardedPrefix = prefix && {

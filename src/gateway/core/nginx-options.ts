@@ -71,11 +71,16 @@ export function readIngressOptions(
   const className = classNameOf(ingress) ?? "";
   const useNginxDefaults =
     className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
+  const paths = (ingress.spec?.rules ?? []).flatMap(({ http }) => http?.paths ?? []);
   const options = {
     ingress,
     useNginxDefaults,
     isForNginx: useNginxDefaults || reader.hasNginxAnnotations,
-    filters: new Filters(reader, useNginxDefaults),
+    filters: new Filters(
+      reader,
+      useNginxDefaults,
+      paths.map(({ path = "" }) => path),
+    ),
     connection: readConnection(reader),
     affinity: readAffinity(reader),
     canary: readCanary(reader),

@@ -2,6 +2,7 @@
 // limit for each request.
 import { RE2JS } from "re2js";
 import { LruCache } from "../../platform/model/lru-cache.ts";
+import { compileRE2 } from "../../platform/re2.ts";
 import { UnsupportedValue } from "../model/errors.ts";
 import type { Pattern } from "../model/table.ts";
 
@@ -46,8 +47,8 @@ export function literalPrefix(source: string): string {
 function compile(source: string, mode: Mode): RE2JS {
   try {
     return mode === "location"
-      ? RE2JS.compile(`^${source}`, RE2JS.CASE_INSENSITIVE | RE2JS.DOTALL)
-      : RE2JS.compile(source);
+      ? compileRE2(`^${source}`, RE2JS.CASE_INSENSITIVE | RE2JS.DOTALL)
+      : compileRE2(source);
   } catch (error) {
     throw new UnsupportedValue(
       `Invalid regular expression ${JSON.stringify(source)}: ${(error as Error).message}`,
@@ -70,6 +71,7 @@ function newPattern(source: string, mode: Mode): Pattern {
   const prefix = mode === "search" ? "" : literalPrefix(source).toLowerCase();
   const mayMatch = (text: string) => text.slice(0, prefix.length).toLowerCase() === prefix;
   return {
+    groupNumbers: new Map(Object.entries(program.namedGroups())),
     cost: (text) => (mayMatch(text) ? size * text.length : 0),
     test: (text) =>
       mayMatch(text) && (mode === "whole" ? program.testExact(text) : program.test(text)),

@@ -94,7 +94,7 @@ describe("Ingress", () => {
     ).toEqual(["a", "b", 404, 404, "c"]);
   });
 
-  test("a default backend serves its own hosts first, and one without rules all others", () => {
+  test("a default backend serves only its own hosts, and one without rules all others", () => {
     const withRules = ingress("i", ["x Prefix /api a"], { defaultBackend: backend("b") });
     const lookUp = routerOf({
       ingresses: [withRules, ingress("j", [], { defaultBackend: backend("c") })],
@@ -104,7 +104,7 @@ describe("Ingress", () => {
       lookUp("x/"),
       lookUp("y/"),
       routerOf({ ingresses: [withRules] })("y/"),
-    ]).toEqual(["a", "b", "c", "b"]);
+    ]).toEqual(["a", "b", "c", 404]);
   });
 
   test("what cannot be served gets a warning", () => {

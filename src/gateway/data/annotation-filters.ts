@@ -56,7 +56,7 @@ export function redirectTo(
 
 function groupsOf(pattern: Pattern, { variables, budget }: StepContext): string[] | undefined {
   const path = decodedPath(variables.path);
-  return chargeRegexCost(budget, pattern, path).groups(path)?.slice(0, 10);
+  return chargeRegexCost(budget, pattern, path).groups(path);
 }
 
 const escapedAll = (groups: readonly string[] | undefined, characters: RegExp) =>

@@ -35,6 +35,8 @@ import { attributesOf, type ClientConnection, withForwarded } from "./request.ts
 import type { RequestAttributes, Router } from "./router.ts";
 import type { CompletedRequest, Telemetry } from "./telemetry.ts";
 
+const NO_MATCH = "no Ingress or route matches this host and path";
+
 /** State shared by all requests on one listening port. */
 export interface PortContext {
   readonly router: Router;
@@ -126,8 +128,7 @@ export class RequestHandler implements Destination, CompletedRequest {
     this.#attributes = attributes;
     try {
       const rule = this.#port.router.match(attributes, this.#client.serverName);
-      if (rule === undefined)
-        return this.#respondWithError(404, "no Ingress or route matches this host and path");
+      if (rule === undefined) return this.#respondWithError(404, NO_MATCH);
       if (rule === "misdirected") return this.#respondWithError(421);
       request.path = attributes.path + attributes.query;
       request.headers = withForwarded(request, this.#client);
@@ -227,6 +228,7 @@ export class RequestHandler implements Destination, CompletedRequest {
     const { grpc, headers } = this.#attributes!;
     const isHttps = this.#client.scheme === "https";
     const backend = (isHttps && target.secureBackend) || target.backend;
+    if (backend === 404) return this.#respondWithError(404, NO_MATCH);
     if (typeof backend === "number")
       return this.#respondWithError(backend, "the backend reference is missing or invalid");
     if (backend.external) {

@@ -108,11 +108,11 @@ class VirtualHost {
 
   match(attributes: RequestAttributes): RankedRule | undefined {
     const first = (rules: readonly Rule[]) => rules.find((rule) => matches(rule, attributes));
-    const rule = this.#rules.find(attributes.host, first);
-    if (rule)
-      return { rule, rank: Math.max(specificity(rule.hostname), specificity(this.#hostname)) };
-    const fallback = this.#defaults.find(attributes.host, first);
-    return fallback && { rule: fallback, rank: -1 };
+    const { host } = attributes;
+    const rule = this.#rules.find(host, first) ?? this.#defaults.find(host, first);
+    if (!rule) return undefined;
+    const rank = Math.max(specificity(rule.hostname), specificity(this.#hostname));
+    return { rule, rank: rule.isDefault ? -1 : rank };
   }
 }
 

@@ -38,6 +38,8 @@ export interface Pattern {
   test(text: string): boolean;
   /** The match, followed by its groups. */
   groups(text: string): string[] | undefined;
+  /** The numbers of the named groups. */
+  readonly groupNumbers: ReadonlyMap<string, number>;
 }
 
 /**
@@ -47,7 +49,7 @@ export type PathMatch =
   | { readonly type: "exact"; readonly value: string }
   /** Whole segments. `value` has no slash at its end, so "" matches every path. */
   | { readonly type: "prefix"; readonly value: string }
-  /** A plain string prefix, as in an nginx location: /foo also matches /foobar. */
+  /** A plain string prefix, as in an nginx location. */
   | { readonly type: "start"; readonly value: string }
   /**
    * "regex" is also tested against the undecoded path, because Gateway API does not say which form
@@ -75,6 +77,8 @@ export interface Rule {
   readonly hostname: string;
   readonly match: Match;
   readonly action: Action;
+  /** Yields to the rules of other frontends on the same port, whatever their hostnames. */
+  readonly isDefault?: boolean;
 }
 
 /** The object that a rule comes from. */
@@ -175,8 +179,8 @@ export interface Target {
   readonly weight: number;
   /** The rule's filters, followed by the backend reference's. */
   readonly filters: readonly FilterStep[];
-  /** A number is the status to respond with, because the reference is invalid. */
-  readonly backend: Backend | 500 | 503;
+  /** A number is the status to respond with, because the reference is absent or invalid. */
+  readonly backend: Backend | 404 | 500 | 503;
   /** Replaces the backend for requests over HTTPS. */
   readonly secureBackend?: Backend | undefined;
   /** The key for consistent hashing. */
@@ -219,7 +223,7 @@ export interface StaticCors {
   readonly headers: readonly string[];
 }
 
-/** The steps that only annotations produce. `groups` supplies $1 to $9 from the path. */
+/** The steps that only annotations produce. `groups` supplies $1 and so on from the path. */
 export type AnnotationStep =
   | { readonly type: "staticCors"; readonly cors: StaticCors }
   | {

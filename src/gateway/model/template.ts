@@ -22,7 +22,7 @@ export interface Variables {
   readonly service: string;
 }
 
-/** @param groups the escaped values of $0 to $9 */
+/** @param groups the escaped values of $0, $1 and so on */
 export type Template = (variables: Variables, groups?: readonly string[]) => string;
 
 /** Bounds the output size, because each variable can expand to the size of the request headers. */
@@ -66,7 +66,7 @@ const byName = new Map(
 function variable(name: string): Template {
   const known = byName.get(name);
   if (known) return known;
-  if (/^\d$/.test(name)) return (_, groups) => groups?.[Number(name)] ?? "";
+  if (/^\d+$/.test(name)) return (_, groups) => groups?.[Number(name)] ?? "";
   const [, kind, key = ""] = /^(http|cookie|arg)_(.+)$/.exec(name) ?? [];
   const header = key.toLowerCase().replaceAll("_", "-");
   if (kind === "http") return ({ headers }) => fieldValue(headers, header) ?? "";
@@ -74,6 +74,18 @@ function variable(name: string): Template {
   if (kind === "arg") return ({ query }) => valueIn(query.slice(1), "&", key) ?? "";
   throw new UnsupportedValue(`the variable $${name} is not supported`);
 }
+
+/** Replaces the variables that name groups of a path: by their numbers, or else by nothing. */
+export const withGroupNumbers = (
+  text: string,
+  names: ReadonlySet<string>,
+  numbers: ReadonlyMap<string, number>,
+): string =>
+  text.replace(new RegExp(VARIABLE, "g"), (whole, braced?: string, bare?: string) => {
+    const name = braced ?? bare!;
+    if (!names.has(name)) return whole;
+    return numbers.has(name) ? `\${${numbers.get(name)}}` : "";
+  });
 
 /**
  * Compiles a template. Its output never contains control characters.
