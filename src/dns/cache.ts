@@ -169,12 +169,12 @@ export function ttlsAt(entry: CacheEntry, now: number): [at: number, ttl: number
   return entry.ttls.map(([at, ttl]) => [at, stale ? entry.staleTtl : Math.max(0, ttl - elapsed)]);
 }
 
-/** Lowers the TTLs of one of the server's own responses, in place, to the cache's maximum. */
-export function capTtls(response: Uint8Array, { success, denial }: CacheConfig): void {
+/** Brings the TTLs of one of the server's own responses, in place, within the cache's limits. */
+export function clampTtls(response: Uint8Array, { success, denial }: CacheConfig): void {
   const { records, rcode } = scanResponse(response);
   const isPositive = rcode === Rcode.NOERROR && records[0]?.section === "answer";
-  const { ttl } = isPositive ? success : denial;
+  const { ttl, min } = isPositive ? success : denial;
   for (const { type, ttlOffset } of records)
-    if (ttl > 0 && type !== RecordType.OPT && getUint32(response, ttlOffset) > ttl)
-      putU32(response, ttlOffset, ttl);
+    if (ttl > 0 && type !== RecordType.OPT)
+      putU32(response, ttlOffset, Math.min(Math.max(getUint32(response, ttlOffset), min), ttl));
 }

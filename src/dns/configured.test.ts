@@ -1,7 +1,8 @@
 // The DNS server, configured by a Corefile.
 //
 // @needs linux
-import { afterEach, beforeEach, expect, setSystemTime, test } from "bun:test";
+
+import { afterEach, beforeEach, expect, setSystemTime, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,7 +18,9 @@ import {
 import { testPki } from "../testing/certificates.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
+import { diskFiles } from "./files.ts";
 import { DnsServer } from "./mod.ts";
+import { RELOAD_INTERVAL } from "./reloading-file.ts";
 import { answerData, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
@@ -160,6 +163,22 @@ test("a changed Corefile is reloaded, unless it is invalid", async () => {
   await expect(start(". {\n nothing\n}")).rejects.toThrow(
     'line 2: plugin "nothing" is not supported',
   );
+});
+
+test("a hosts file has IPv4-mapped addresses, gets the cache's least TTL, and outlasts its removal", async () => {
+  const file = join(directory, "hosts");
+  writeFileSync(file, "::ffff:192.0.2.2 x.test\n");
+  const port = await start(
+    `. {\n hosts ${file} {\n ttl 10\n }\n cache {\n success 5000 600 60\n }\n}`,
+  );
+  const { answers } = await sendQuery(port, "x.test", "A");
+  expect(answers).toMatchObject([{ data: "192.0.2.2", ttl: 60 }]);
+  expect(answerData(await sendQuery(port, "2.2.0.192.in-addr.arpa", "PTR"))).toEqual(["x.test"]);
+  const files = diskFiles(directory);
+  const text = files.text("hosts");
+  rmSync(file);
+  using _ = spyOn(Date, "now").mockReturnValue(Date.now() + RELOAD_INTERVAL);
+  expect(files.text("hosts")).toBe(text);
 });
 
 test("the CoreDNS ConfigMap applies while it exists, and an invalid one gets an event", async () => {

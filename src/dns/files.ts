@@ -7,7 +7,7 @@ import { ReloadingFile } from "./reloading-file.ts";
 import { reloadingResolvConf } from "./resolv-conf.ts";
 
 export interface Files {
-  /** The current contents, or "" if the file does not exist. */
+  /** The latest contents, or "" if the file has never existed. */
   text(path: string): string;
   /** Parses the file as a resolv.conf. */
   servers(path: string, now: number): readonly UpstreamAddress[];
@@ -54,11 +54,22 @@ export type Locate = (path: string) => string;
 /** Resolves relative paths against `directory`. */
 export function diskFiles(directory: string, locate: Locate = (path) => path): Files {
   const resolvePath = (path: string) => locate(resolve(directory, path));
+  const texts = new Map<string, { file: ReloadingFile; last: string }>();
   return {
     ...reloadingReaders((path) => {
       const file = new ReloadingFile(resolvePath(path));
       return (now) => file.text(now);
     }),
+    text(path) {
+      const kept = texts.getOrInsertComputed(path, () => ({
+        file: new ReloadingFile(resolvePath(path)),
+        last: "",
+      }));
+      const text = kept.file.text(Date.now());
+      // As in CoreDNS, a hosts file that is removed keeps its entries.
+      if (kept.file.exists) kept.last = text;
+      return kept.last;
+    },
     read: (path) => readFileSync(resolvePath(path), "utf8"),
     validatePath: () => {},
     readGlob(pattern) {

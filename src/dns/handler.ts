@@ -2,7 +2,7 @@
 // CoreDNS's order.
 
 import { type Logger, logger } from "../platform/log.ts";
-import { capTtls, isCachedZone, ttlsAt } from "./cache.ts";
+import { clampTtls, isCachedZone, ttlsAt } from "./cache.ts";
 import { encodeForwardedReply } from "./forwarded-reply.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Answer } from "./model/answer.ts";
@@ -124,7 +124,7 @@ export class Handler {
     let answer = this.#resolveWithRewrites(block, query, limit, 0);
     if (ttlLimits && isCachedZone(query.name, ttlLimits))
       answer = andThen(answer, (a) => {
-        for (const bytes of [a.bytes, ...(a.rotations ?? [])]) capTtls(bytes, ttlLimits);
+        for (const bytes of [a.bytes, ...(a.rotations ?? [])]) clampTtls(bytes, ttlLimits);
         return a;
       });
     const log = logs?.find(({ zones }) => isInZones(query.name, zones));

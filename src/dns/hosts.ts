@@ -1,5 +1,6 @@
 // The hosts plugin: serves names from a hosts(5) file and from inline entries.
-import { addressBytes, reverseKey, reverseKeyFromName } from "./addresses.ts";
+import { bytesOf, parseAddress, unmapIPv4 } from "../api/rules/ip.ts";
+import { reverseKey, reverseKeyFromName } from "./addresses.ts";
 import { type HostsConfig, isInZones } from "./model/config.ts";
 import { Rcode, type RecordData, RecordType, type Reply } from "./wire.ts";
 
@@ -15,8 +16,9 @@ export function parseHosts(text: string): Names {
   const found: Names = { addresses: new Map(), names: new Map() };
   for (const line of text.split("\n")) {
     const [ip = "", ...names] = line.replace(/#.*/, "").trim().toLowerCase().split(/\s+/);
-    const address = addressBytes(ip.replace(/%.*/, ""));
-    if (!address) continue;
+    const parsed = parseAddress(ip.replace(/%.*/, ""));
+    if (!parsed) continue;
+    const address = bytesOf(unmapIPv4(parsed));
     const key = reverseKey(address);
     for (const name of names.map((n) => n.replace(/\.$/, ""))) {
       found.addresses.set(name, [...(found.addresses.get(name) ?? []), address]);

@@ -16,6 +16,9 @@ export class ReloadingFile {
     this.#path = path;
   }
 
+  /** Whether the file could be read at the last check. */
+  exists = false;
+
   /** Returns "" while the file does not exist. */
   text(now: number): string {
     if (now - this.#checkedAt < RELOAD_INTERVAL) return this.#text;
@@ -26,6 +29,7 @@ export class ReloadingFile {
       const { dev, ino, size, mtimeMs } = statSync(this.#path);
       version = [dev, ino, size, mtimeMs].join();
       if (version !== this.#version) this.#text = readFileSync(this.#path, "utf8");
+      this.exists = true;
     } catch (error) {
       // A missing file is normal on a host that is offline.
       if (version !== this.#version && (error as NodeJS.ErrnoException).code !== "ENOENT")
@@ -34,6 +38,7 @@ export class ReloadingFile {
           err: (error as Error).message,
         });
       this.#text = "";
+      this.exists = false;
     }
     this.#version = version;
     return this.#text;

@@ -25,7 +25,7 @@ export interface BlockContext {
 export interface ServerBlock
   extends Pick<ServerConfig, "zones" | "logs" | "rewrites" | "templates" | "kubernetes"> {
   hosts: Hosts | undefined;
-  /** Set if the server's own records may have a longer TTL than this cache allows. */
+  /** Set if the server's own records may have a TTL outside the limits of this cache. */
   ttlLimits: CacheConfig | undefined;
   /** The forwarder for a name, if any. */
   forwarder(name: string): Forwarder | undefined;
@@ -73,7 +73,10 @@ export function newServerBlock(config: ServerConfig, context: BlockContext): Ser
   const hasOwnTtls =
     Boolean(config.hosts || templates) ||
     rewrites.length > 0 ||
-    (kubernetes && kubernetes.ttl > Math.min(cache.success.ttl, cache.denial.ttl));
+    (kubernetes &&
+      [cache.success, cache.denial].some(
+        ({ min, ttl }) => kubernetes.ttl < min || kubernetes.ttl > ttl,
+      ));
   return {
     zones,
     ...(logs ? { logs } : {}),
