@@ -1,5 +1,4 @@
 // Upstream's modes iptables and ipvs, which kubun serves with nftables, and their flags.
-import { isObject } from "../../api/equal.ts";
 import { choice, duration, type Option, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { type ProxyMode, proxyModes } from "../../api/rules/proxy-mode.ts";
@@ -79,7 +78,5 @@ export function isOfOtherMode(path: string, config: Readonly<Record<string, unkn
   if (section === "ipvs") return Boolean(mode) && mode !== "ipvs";
   if (section === "iptables") return mode === "nftables" && field !== "localhostNodePorts";
   // The periods of this section have always applied, whatever the mode.
-  if (section !== "nftables" || !field.startsWith("masquerade")) return false;
-  const isInBoth = isObject(config.iptables) && (config.iptables[field] ?? false) !== false;
-  return mode ? mode === "iptables" || mode === "ipvs" : isInBoth;
+  return section === "nftables" && field.startsWith("masquerade") && mode !== "nftables";
 }
