@@ -239,6 +239,7 @@ export function podContext(
               }
             : undefined,
         hasCpuQuota: o.cpuCFSQuota,
+        memoryThrottlingFactor: gates.enabled("MemoryQoS") ? o.memoryThrottlingFactor : undefined,
         allowsUnenforced: o.allowUnenforcedLimits,
         memory: memoryLimit,
         hugePages,

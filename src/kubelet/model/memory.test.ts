@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { cgroupPageSize, hugePagesResource } from "../../pod/huge-pages.ts";
-import { memoryControls, type NodeMemory, swapLimit } from "./memory.ts";
+import { memoryControls, type NodeMemory, podMemoryHigh, swapLimit } from "./memory.ts";
 
 const GIB = 2 ** 30;
 const files = { 1: ["memory.memsw.limit_in_bytes"], 2: ["memory.swap.max", "memory.oom.group"] };
@@ -85,4 +85,26 @@ test("memory.high throttles a BestEffort container, but no Guaranteed one (kuber
       "memory.high"
     ],
   ).toBe("max");
+});
+
+test("pod-level memory throttles the pod, and no container without a limit (kubernetes#140262)", () => {
+  const throttling = node(2, {
+    hasCgroupFile: () => true,
+    memoryThrottling: { factor: 0.5, allocatable: 8 * GIB },
+  });
+  const [plain, container] = sized({});
+  const withPodLevel = (request: string, limit: string) => ({
+    ...plain,
+    spec: {
+      ...plain.spec,
+      resources: { requests: { memory: request }, limits: { memory: limit } },
+    },
+  });
+  const pod = withPodLevel("1Gi", "3Gi");
+  expect(podMemoryHigh(pod, 0.5)).toBe(2 * GIB);
+  expect(memoryControls(pod, container, BigInt(3 * GIB), throttling).unified["memory.high"]).toBe(
+    "max",
+  );
+  expect(podMemoryHigh(withPodLevel("3Gi", "3Gi"), 0.5)).toBe(Number.POSITIVE_INFINITY);
+  expect(podMemoryHigh(sized({ limits: { memory: "1Gi" } })[0], 0.5)).toBeUndefined();
 });

@@ -5,7 +5,7 @@ import { toBytes } from "../../api/quantity.ts";
 import { podQos } from "../../api/rules/qos.ts";
 import { type HugePages, hugePageLimits } from "../../pod/huge-pages.ts";
 import { isCritical } from "../../pod/labels.ts";
-import { PAGE_SIZE } from "../../pod/resources.ts";
+import { PAGE_SIZE, podTotals } from "../../pod/resources.ts";
 
 export interface NodeMemory {
   /** The node's memory, in bytes. */
@@ -48,20 +48,34 @@ export function swapLimit(
     : Math.floor((request / node.memory) * node.swap);
 }
 
-/** Bytes above which the kernel throttles a container; undefined for none. */
-function memoryHigh(
+/** Bytes above which the kernel throttles a cgroup; Infinity for none. */
+function memoryHigh(request: number, limit: number, factor: number): number {
+  const high = Math.floor((request + (limit - request) * factor) / PAGE_SIZE) * PAGE_SIZE;
+  return high > request ? high : Number.POSITIVE_INFINITY;
+}
+
+/** The memory.high of a pod's cgroup. Only a pod with pod-level resources and a limit has one. */
+export function podMemoryHigh({ spec }: coreV1.Pod, factor: number): number | undefined {
+  const { memoryRequest, memoryLimit } = podTotals(spec);
+  const { requests, limits } = spec.resources ?? {};
+  return (requests || limits) && memoryLimit
+    ? memoryHigh(memoryRequest, memoryLimit, factor)
+    : undefined;
+}
+
+/** A container without a limit of its own is throttled with its pod, if that has a limit. */
+function containerMemoryHigh(
+  pod: coreV1.Pod,
   { resources }: coreV1.Container,
   limit: number,
-  { memoryThrottling }: NodeMemory,
-): number | undefined {
-  if (!memoryThrottling) return undefined;
+  { factor, allocatable }: NonNullable<NodeMemory["memoryThrottling"]>,
+): string {
+  const isLimited = (given?: coreV1.ResourceRequirements) =>
+    toBytes(given?.limits?.memory ?? "0") > 0;
+  if (isLimited(pod.spec.resources) && !isLimited(resources)) return "max";
   const request = toBytes(resources?.requests?.memory ?? "0");
-  const high =
-    Math.floor(
-      (request + ((limit || memoryThrottling.allocatable) - request) * memoryThrottling.factor) /
-        PAGE_SIZE,
-    ) * PAGE_SIZE;
-  return high > request ? high : undefined;
+  const high = memoryHigh(request, limit || allocatable, factor);
+  return Number.isFinite(high) ? String(high) : "max";
 }
 
 /** @param limit the container's memory limit in bytes; 0 for none */
@@ -77,7 +91,12 @@ export function memoryControls(
   if (!node.singleProcessOOMKill && node.hasCgroupFile("memory.oom.group"))
     unified["memory.oom.group"] = "1";
   if (node.memoryThrottling && node.hasCgroupFile("memory.high"))
-    unified["memory.high"] = String(memoryHigh(container, Number(limit), node) ?? "max");
+    unified["memory.high"] = containerMemoryHigh(
+      pod,
+      container,
+      Number(limit),
+      node.memoryThrottling,
+    );
   const limitOf = (resource: string) =>
     toBytes(
       container.resources?.limits?.[resource] ?? pod.spec.resources?.limits?.[resource] ?? "0",

@@ -23,6 +23,7 @@ import {
   possibleCgroups,
   qosCgroup,
 } from "../model/cgroup-names.ts";
+import { podMemoryHigh } from "../model/memory.ts";
 import { metrics } from "../model/metrics.ts";
 import { PID_MAX_LIMIT } from "../node/machine.ts";
 
@@ -42,6 +43,8 @@ export interface PodLimits {
   allPids?: number | undefined;
   /** With --qos-reserved: the bytes that pods may use, and the fraction of requests that is reserved. */
   qosMemory?: { total: number; reserved: number } | undefined;
+  /** Places memory.high between the request and the limit of a pod; undefined for none. */
+  memoryThrottlingFactor?: number | undefined;
   /** Whether pods run although their cgroup cannot be set up. */
   allowsUnenforced?: boolean;
   /** False if CPU limits are not enforced. */
@@ -179,6 +182,7 @@ class ManagedPodCgroups {
   #limitsOf(pod: coreV1.Pod): CgroupLimits {
     const { cpuRequest, cpuLimit, memoryLimit } = podTotals(pod.spec);
     const { pids, cpuPeriod, hugePages, hasExclusiveCpus, hasCpuQuota = true } = this.#limits;
+    const factor = this.#limits.memoryThrottlingFactor;
     return {
       cpuShares: cpuShares(cpuRequest),
       cpuQuota:
@@ -187,6 +191,7 @@ class ManagedPodCgroups {
           : undefined,
       cpuPeriod: cpuLimit && cpuPeriod !== DEFAULT_CPU_PERIOD ? cpuPeriod : undefined,
       memory: memoryLimit || undefined,
+      memoryHigh: factor === undefined ? undefined : podMemoryHigh(pod, factor),
       pids: pids > 0 ? Math.min(pids, PID_MAX_LIMIT) : undefined,
       hugePages: hugePageLimits(hugePages, (resource) => podRequests(pod.spec).get(resource) ?? 0),
     };

@@ -22,6 +22,8 @@ export interface CgroupLimits {
   cpuPeriod?: number | undefined;
   /** Bytes. */
   memory?: number | undefined;
+  /** Bytes above which the kernel throttles. Only cgroup v2 has it. */
+  memoryHigh?: number | undefined;
   pids?: number | undefined;
   /** Bytes by page size, such as "2MB". */
   hugePages?: readonly (readonly [size: string, bytes: number])[] | undefined;
@@ -36,7 +38,7 @@ export const cpuWeight = (shares: number): number =>
  * controller, as in "memory.max".
  */
 export function limitFiles(
-  { cpuShares, cpuQuota, cpuPeriod, memory, pids, hugePages = [] }: CgroupLimits,
+  { cpuShares, cpuQuota, cpuPeriod, memory, memoryHigh, pids, hugePages = [] }: CgroupLimits,
   version: 1 | 2,
 ): Map<string, string> {
   const files = new Map<string, string>();
@@ -52,6 +54,7 @@ export function limitFiles(
   if (version === 2) {
     put("cpu.weight", cpuShares && cpuWeight(cpuShares));
     put("cpu.max", cpuQuota, "max", ` ${cpuPeriod ?? 100_000}`);
+    put("memory.high", memoryHigh);
   } else {
     put("cpu.shares", cpuShares);
     put("cpu.cfs_period_us", cpuPeriod);
@@ -71,12 +74,12 @@ const UINT64_MAX = "18446744073709551615";
  * pages.
  */
 export function sliceProperties(
-  { cpuShares, cpuQuota, cpuPeriod, memory, pids }: CgroupLimits,
+  { cpuShares, cpuQuota, cpuPeriod, memory, memoryHigh, pids }: CgroupLimits,
   version: 1 | 2,
 ): [name: string, uint64: string][] {
   const values = {
     ...(version === 2
-      ? { CPUWeight: cpuShares && cpuWeight(cpuShares), MemoryMax: memory }
+      ? { CPUWeight: cpuShares && cpuWeight(cpuShares), MemoryMax: memory, MemoryHigh: memoryHigh }
       : { CPUShares: cpuShares, MemoryLimit: memory }),
     // systemd stores whole percents of a CPU, and would round down at its next reload.
     CPUQuotaPerSecUSec: cpuQuota && Math.ceil((cpuQuota * 100) / (cpuPeriod ?? 100_000)) * 10_000,
