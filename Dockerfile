@@ -58,8 +58,8 @@ ENTRYPOINT ["tini", "--", "entrypoint"]
 
 FROM common AS node
 ARG DEBIAN_FRONTEND=noninteractive
-# A minor version such as 1.36, or "latest".
-ARG KUBERNETES_VERSION=latest
+# A minor version such as 1.36, or "latest". Empty for the default of new clusters.
+ARG KUBERNETES_VERSION=
 # Debian 13's containerd 1.7 and runc 1.1 give pods no user namespaces, and its kubectl 1.32 is within the
 # allowed skew only of 1.33. These come from the next Debian, which no other package does.
 # Of the CNI plugins, it keeps those that kind's image has, and `bridge` for Flannel.

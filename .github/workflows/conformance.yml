@@ -16,7 +16,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-go@v7
         with: { go-version: "1.27", cache: false }
-      - run: go install sigs.k8s.io/hydrophone@v0.7.0
+      - run: go install sigs.k8s.io/hydrophone@v0.8.0
       - run: |
           scripts/run build
           sudo dist/kubun up --name conformance --nodes 3 --detach --kubeconfig "$RUNNER_TEMP/kubeconfig"

@@ -9,8 +9,8 @@ export type KubernetesVersion = keyof typeof patches;
 export const kubernetesVersions = Object.keys(patches) as readonly KubernetesVersion[];
 
 /**
- * The version of every new cluster whose user names none, and of `latest`: the newest whose default
- * features all work. Only entry points read it. Everywhere else the version is a required parameter.
+ * The version of every new cluster whose user names none: the newest whose own test suites kubun
+ * has passed. Only entry points read it. Everywhere else the version is a required parameter.
  */
 export const DEFAULT_VERSION: KubernetesVersion = "1.37";
 
@@ -60,10 +60,11 @@ export const isKubernetesVersion = (text: string): text is KubernetesVersion =>
  * @throws RangeError that lists the supported versions
  */
 export function parseKubernetesVersion(text: string): KubernetesVersion {
-  if (text === "latest") return DEFAULT_VERSION;
+  const latest = kubernetesVersions.at(-1)!;
+  if (text === "latest") return latest;
   const minor = /^v?(\d+\.\d+)(\.\d+)?$/.exec(text)?.[1];
   if (minor && isKubernetesVersion(minor)) return minor;
-  const supported = `${kubernetesVersions.join(", ")} or latest (${DEFAULT_VERSION})`;
+  const supported = `${kubernetesVersions.join(", ")} or latest (${latest})`;
   throw new RangeError(
     minor
       ? `Kubernetes ${minor} is not supported: use ${supported}`

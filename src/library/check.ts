@@ -25,7 +25,7 @@ export interface CheckOptions {
   with?: readonly string[];
   /** For the release, and for objects that have none. Default "default". */
   namespace?: string;
-  /** `["1.36", "1.37"]` or `["all"]`. Default: 1.35 to 1.37. */
+  /** `["1.36", "1.37"]` or `["all"]`. Default: 1.36 to 1.38. */
   kubernetesVersions?: readonly string[];
   signal?: AbortSignal;
 }

@@ -17,7 +17,7 @@ export interface SpecOptions {
   serviceCidr?: string;
   /**
    * Like `--kubernetes-version`: "1.36", "v1.36.2" or "latest". Default $KUBUN_KUBERNETES_VERSION,
-   * or else "latest".
+   * or else 1.37.
    */
   kubernetesVersion?: string;
   /** For all components: `{ MutatingAdmissionPolicy: true }`. */

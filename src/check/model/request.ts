@@ -1,6 +1,5 @@
 // What to check. It may cross a process boundary, so it is a JSON value.
 import {
-  DEFAULT_VERSION,
   type KubernetesVersion,
   kubernetesVersions,
   parseKubernetesVersion,
@@ -29,14 +28,11 @@ export interface CheckRequest {
 const DEFAULT_COUNT = 3;
 
 /**
- * Reads a list of versions, or "all". An empty list means the three up to `DEFAULT_VERSION`.
+ * Reads a list of versions, or "all". An empty list means the three newest.
  * @throws RangeError for a version that is not supported
  */
 export function selectVersions(names: readonly string[]): KubernetesVersion[] {
-  if (names.length === 0)
-    return kubernetesVersions
-      .slice(0, kubernetesVersions.indexOf(DEFAULT_VERSION) + 1)
-      .slice(-DEFAULT_COUNT);
+  if (names.length === 0) return kubernetesVersions.slice(-DEFAULT_COUNT);
   const wanted = names.flatMap((name) =>
     name === "all" ? kubernetesVersions : parseKubernetesVersion(name.trim()),
   );

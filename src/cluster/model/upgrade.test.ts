@@ -20,6 +20,7 @@ test("a version can be written with a v or a patch number", () => {
   expect(() => parseKubernetesVersion("1.32")).toThrow(
     "Kubernetes 1.32 is not supported: use 1.33, 1.34, 1.35, 1.36",
   );
+  expect(parseKubernetesVersion("latest")).toBe("1.38");
   for (const wrong of ["", "36", "1", "1.36.x", "stable"])
     expect(() => parseKubernetesVersion(wrong)).toThrow("must be one of 1.33, 1.34, 1.35, 1.36");
 });

@@ -23,7 +23,7 @@ const OFFLOAD_THRESHOLD_FACTOR = 10;
 const versionList = list(
   "LIST",
   [],
-  'Kubernetes versions, such as "1.36,1.37", or "all" (default: 1.35 to 1.37)',
+  'Kubernetes versions, such as "1.36,1.37", or "all" (default: 1.36 to 1.38)',
 );
 
 const versionsFlag: Flag<readonly string[]> = {

@@ -161,7 +161,7 @@ const layersEntry = (): string =>
 /** @param dir for Docker's data; the caller removes it */
 export async function buildNodeImage(
   dir: string,
-  { compiles = false, script = "", version = "latest" }: BuildOptions = {},
+  { compiles = false, script = "", version = "" }: BuildOptions = {},
 ): Promise<void> {
   const data = join(dir, "data");
   const layers = join(peerCache, layersEntry());
