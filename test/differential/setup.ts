@@ -1,7 +1,16 @@
 // What the differential tests share: the Kubernetes version to compare, and how many cases to
 // generate.
+
 import { existsSync } from "node:fs";
-import { isKubernetesVersion, kubernetesVersions, minorOf } from "../../src/api/version.ts";
+import { changesIn, type VersionChange } from "../../src/api/features/changes.ts";
+import {
+  DEFAULT_VERSION,
+  isKubernetesVersion,
+  type KubernetesVersion,
+  kubernetesVersions,
+  minorOf,
+  parseKubernetesVersion,
+} from "../../src/api/version.ts";
 import { isExhaustive, type Need } from "../../src/testing/needs.ts";
 import { seed } from "../../src/testing/seed.ts";
 import { upstream } from "../e2e/support/upstream.ts";
@@ -49,17 +58,16 @@ export const gatesBeside = (
 export const gatesFlag = (gates: Readonly<Record<string, boolean>>): string =>
   `--feature-gates=${Object.entries(gates).map((pair) => pair.join("="))}`;
 
-/** Holds without a peer too, so that a test reports only that it is missing. */
-const upstreamThat = (holds: (minor: number) => boolean): boolean =>
-  !existsSync(upstream("kube-apiserver")) || holds(minorOf(versionsOf("kube-apiserver").upstream));
+/** The version that kubun runs as beside upstream's programs, and in place of missing ones. */
+export const comparedVersion: KubernetesVersion = existsSync(upstream("kube-apiserver"))
+  ? parseKubernetesVersion(versionsOf("kube-apiserver").kubun)
+  : DEFAULT_VERSION;
+
+export const hasChange = (change: VersionChange): boolean => changesIn(comparedVersion).has(change);
 
 export const upstreamSince = (version: string): Need => [
   `kube-apiserver ${version} or later`,
-  upstreamThat((minor) => minor >= minorOf(version)),
-];
-export const upstreamBefore = (version: string): Need => [
-  `kube-apiserver before ${version}`,
-  upstreamThat((minor) => minor < minorOf(version)),
+  minorOf(comparedVersion) >= minorOf(version),
 ];
 
 /**

@@ -213,6 +213,26 @@ const accepted: readonly Accepted[] = [
     ours: /^"422.*set\[1\]: Duplicate value/,
   },
   {
+    reason: "An object whose embedded resources were invalid before can still be updated.",
+    step: /^reinterpreted: update 2$/,
+    field: /^outcome$/,
+    ours: /^"200/,
+  },
+  {
+    reason:
+      "A CRD that is being deleted takes no new object before 1.37 either: it would outlive the CRD.",
+    step: /^lingering: create$/,
+    field: /^(outcome|body)$/,
+    upstream: /^("201|null)/,
+  },
+  {
+    reason: "Patterns have the Unicode classes of Go 1.25 in every version.",
+    step: /^definitions: .*"pattern":/,
+    field: /^(outcome|body)$/,
+    ours: /^("201|null)/,
+    upstream: /invalid character class range|undefined/,
+  },
+  {
     reason: "Rules can read every time and base64 text that the format accepts.",
     step: /^keywords: (instant|encoded) /,
     field: /^outcome$/,
@@ -223,7 +243,7 @@ const accepted: readonly Accepted[] = [
       "Rules compare sets of objects, lists, bytes, times and durations by value. Upstream fails or finds them unequal.",
     step: /^transitions: (objects|lists|bytes|times|periods) /,
     field: /^outcome$/,
-    upstream: /unhashable type|"(times|periods)\\" is invalid/,
+    upstream: /unhashable type|only supported on lists of scalar|"(times|periods)\\" is invalid/,
   },
 ];
 

@@ -1,4 +1,5 @@
 // Configuration files, and the scenarios that run under each.
+import { hasChange } from "../setup.ts";
 import { accessReviews, contextUser, credentials, webhookUsers } from "./credentials.ts";
 import { nodeIdentity } from "./node-identity.ts";
 import {
@@ -170,8 +171,10 @@ export const suites: Readonly<Record<string, Suite>> = {
           MutatingAdmissionWebhook: webhookFile(`${dir}/users`),
           ValidatingAdmissionWebhook: {
             ...webhookFile(`${dir}/context`),
-            apiVersion: "apiserver.config.k8s.io/v1alpha1",
-            kind: "WebhookAdmission",
+            ...(!hasChange("WebhookAdmissionV1Only") && {
+              apiVersion: "apiserver.config.k8s.io/v1alpha1",
+              kind: "WebhookAdmission",
+            }),
           },
         }),
         users: webhookUsers(hooks),

@@ -115,6 +115,16 @@ const deletion: Scenario = async (t) => {
   await t.waitFor(get(definition), "404 ");
 };
 
+/** Another finalizer keeps the CRD after its objects are gone. */
+const lingering: Scenario = async (t) => {
+  await define(t, "Thing");
+  const definition = `${CRDS}/things.${groupOf(t)}`;
+  await t.prepare(patch(definition, { metadata: { finalizers: ["example.com/hold"] } }));
+  await t.prepare(remove(definition));
+  await t.waitFor(get(definition), "InstanceDeletionCompleted");
+  await t.step("create", dryRun(things(t), thing(t, "v1", "a")), { pick: () => null });
+};
+
 /** The objects of the first two kinds are stored where those of such a CRD would be. */
 const overlap: Scenario = async (t) => {
   const annotations = { "api-approved.kubernetes.io": "unapproved" };
@@ -236,6 +246,7 @@ const validation: Scenario = async (t) => {
 export const customResourceScenarios: Readonly<Record<string, Scenario>> = {
   conversion,
   deletion,
+  lingering,
   naming,
   unserved,
   tables,

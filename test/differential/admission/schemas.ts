@@ -123,6 +123,25 @@ const values = valuesScenario({
     "1d, 2h",
     "PT5M",
   ],
+  ...Object.fromEntries(
+    ["[\\p{Lu}\\pN]", "\\P{^Latin}", "(?P<a>a)(?P<a>.)", "[(?P<a>](?P<a>a)"].map(
+      (pattern, i): [string, Row] => [
+        `pattern${i}`,
+        [{ ...text, pattern, ...rule(`self.matches(r'${pattern}')`) }, "A", "aa", "é", "-"],
+      ],
+    ),
+  ),
+  defaulted: [
+    object({
+      a: {
+        type: "object",
+        ...embedded,
+        ...preserving,
+        default: { ...resource, metadata: { name: "a", b: 1 } },
+      },
+    }),
+    {},
+  ],
   either: [{ ...intOrString, ...rule("self > 1") }, 1, "a", 1.5],
 });
 
@@ -146,6 +165,19 @@ const definitions: Scenario = async (t) => {
     { a: { ...text, format: "unknown" } },
     { a: object({ b: text }, { default: { b: null } }) },
     { a: { ...text, ...rule("self.matches('(')") } },
+    { metadata: { type: "object", externalDocs: { url: "https://example.com" } } },
+    ...["ASCII", "Letter", "latin", "old italic", "Decimal_Number", "Nothing"].map((name) => ({
+      a: { ...text, pattern: `\\p{${name}}` },
+    })),
+    {
+      a: listOf(
+        { type: "object", ...embedded, ...preserving },
+        {
+          maxItems: 100,
+          ...rule("self.all(a, self.exists_one(b, a.metadata.name == b.metadata.name))"),
+        },
+      ),
+    },
   ];
   for (const row of rows)
     await t.step(JSON.stringify(row), dryRun(CRDS, crd(t, "Thing", specWith(row))), { pick });
@@ -175,6 +207,26 @@ const ratcheting: Scenario = async (t) => {
   await change("plain", { plain: [{ k: "a" }, { k: "b" }] });
 };
 
+/** What was stored as plain data becomes an embedded resource, whose metadata is then decoded. */
+const reinterpreted: Scenario = async (t) => {
+  const open = { type: "object", ...preserving };
+  await define(t, "Thing", specWith({ a: open, mark: text }));
+  const stored = [
+    { ...resource, metadata: { name: "a", annotations: { a: 1 }, labels: { a: "b" } } },
+    { ...resource, metadata: { name: 1, unknown: true, finalizers: "a" } },
+    { ...resource, kind: 1 },
+  ];
+  for (const [i, a] of stored.entries())
+    await t.prepare(post(pathOf(t), thing(t, { metadata: { name: `t${i}` }, a })));
+  const spec = specWith({ a: { ...open, ...embedded }, mark: { ...text, enum: ["new"] } });
+  await t.prepare(patch(`${CRDS}/things.${groupOf(t)}`, { spec }));
+  await t.waitFor(dryRun(pathOf(t), thing(t, { mark: "old" })), "422");
+  for (const i of stored.keys()) {
+    await t.step(`read ${i}`, get(`${pathOf(t)}/t${i}`), { pick: ({ a }) => a });
+    await t.step(`update ${i}`, patch(`${pathOf(t)}/t${i}`, { mark: "new" }), { pick });
+  }
+};
+
 const set = { "x-kubernetes-list-type": "set", maxItems: 5 };
 const mapList = {
   "x-kubernetes-list-type": "map",
@@ -186,7 +238,12 @@ const noon = "2020-01-01T12:00:00Z";
 
 /** A field's schema, its stored value, and the updates that `self == oldSelf` judges. */
 const immutables: Readonly<Record<string, Row>> = {
-  objects: [listOf(atomicPair, set), [{ a: "1" }], [{ a: "2" }], [{ a: "1" }]],
+  objects: [
+    listOf(atomicPair, set),
+    [{ a: "1" }, { b: "1" }],
+    [{ a: "2" }, { b: "1" }],
+    [{ b: "1" }, { a: "1" }],
+  ],
   lists: [listOf(listOf(text), set), [["a"]], [["b"]], [["a"]]],
   times: [listOf(time, set), [noon], ["2020-01-02T12:00:00Z"], ["2020-01-01T13:00:00+01:00"]],
   periods: [listOf({ ...text, format: "duration" }, set), ["1h"], ["2h"], ["60m"]],
@@ -262,6 +319,7 @@ export const schemaScenarios: Readonly<Record<string, Scenario>> = {
   keywords: values,
   definitions,
   ratcheting,
+  reinterpreted,
   transitions,
   published,
 };

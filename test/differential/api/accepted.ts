@@ -113,6 +113,13 @@ const apiDifferences: readonly Row<Pattern>[] = [
       object(withOptionalKeys, MANAGERS, /"i:\d+"/, OWNERSHIP),
       // An applied empty name is a key, but is not stored.
       object("ServiceAccount", MANAGERS, /"f:secrets":\{.*"k:\{\\"name\\":\\"\\"\}"/, ABSENT),
+      object(
+        "ServiceAccount",
+        MANAGERS,
+        /k:\{\\"name\\":\\"\\"\}/,
+        /k:\{\\"name\\":\\"\\"\}/,
+        since137,
+      ),
       object(/^(FlowSchema|PriorityLevelConfiguration)$/, MANAGERS, OWNERSHIP, ABSENT, {
         hasStatus: true,
       }),
@@ -931,8 +938,41 @@ const apiDifferences: readonly Row<Pattern>[] = [
       ),
     ],
     difference:
-      "A ResourceClaim's status has a table, and the row of a DaemonSet has all its annotations.",
+      "The status of a ResourceClaim or DeviceTaintRule has a table, and the row of a DaemonSet has all its annotations.",
     reason: "So it is for other kinds.",
+  },
+  {
+    accepts: [
+      error("Pod", "", /^403 .*cannot create resource/, /^403 .*is forbidden: \)$/, {
+        subresource: /^(exec|attach|portforward)$/,
+      }),
+    ],
+    difference: "The 403 for a stream that lacks the verb `create` says so.",
+    reason: "Upstream gives no reason.",
+  },
+  {
+    difference:
+      "From 1.37 on too, the error of a conversion webhook does not call the object corrupt.",
+    reason:
+      "The object is intact, and readable once the webhook works. It can be deleted as a corrupt one all the same.",
+  },
+  {
+    difference:
+      "The OpenAPI types of a Job's alpha scheduling fields are in `scheduling.v1` before 1.38 too.",
+    reason: "Only their names differ.",
+  },
+  {
+    accepts: [
+      error(
+        /^ResourceClaim/,
+        /\.requests\[\]\.(exactly\.)?(allocationMode|deviceClassName|selectors|tolerations)/,
+        /^422 /,
+        /^422 /,
+        since137,
+      ),
+    ],
+    difference: "The errors of a device request in `v1beta1` name the fields of `v1`.",
+    reason: "So do upstream's, except from 1.37 on for the rules of declarative validation.",
   },
   {
     accepts: [object("Widget", "spec.policy", '"Keep"', ABSENT)],

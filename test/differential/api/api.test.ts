@@ -16,7 +16,7 @@ import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { eventually, until } from "../../../src/testing/until.ts";
 import { missingMetrics, printCoverage, Scrape } from "../monitoring/scrape.ts";
-import { cases, upstreamBefore, upstreamProgram, upstreamSince } from "../setup.ts";
+import { cases, upstreamProgram, upstreamSince } from "../setup.ts";
 import type { Client } from "./client.ts";
 import { combinations } from "./combinations.ts";
 import { creatableKinds } from "./discovery.ts";
@@ -44,6 +44,12 @@ const widerRoles = [
   // kubun's controllers share this identity.
   "clusterroles/system:kube-controller-manager",
 ];
+/** The types of a Job's alpha scheduling fields have their names of 1.38 in every version. */
+const withStableTypeNames = (line: string): string =>
+  line
+    .replace(/^scheduling\.v1alpha\d/, "scheduling.v1")
+    .replace(/\bTopologyConstraint/, "Workload$&");
+
 const objectOfLine = (line: string): string => line.split(": ")[0]!;
 
 const report = ({ script, difference }: Finding): string =>
@@ -99,41 +105,37 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
       await servers[Symbol.asyncDispose]();
     });
 
+    const linesOf = async (of: (client: Client) => Promise<string[]>, side: 0 | 1) =>
+      new Set((await of(servers.both[side])).map(withStableTypeNames));
+
     test("can create the same kinds, and each has a sample", () => {
       expect(ours).toEqual(theirs);
       expect(theirs.filter((name) => !(name in samples))).toEqual(withoutSample);
     });
 
-    // Later releases have APIs and alpha fields that kubun lacks.
-    test.skipIf(lacks(upstreamBefore("1.35")))(
-      "have the same discovery, OpenAPI schemas and feature gates",
-      async () => {
-        for (const { of } of inventories.filter(({ ignoresExtras }) => !ignoresExtras)) {
-          // Upstream publishes a custom resource's schema some time after it lists the resource.
-          await eventually(async () => {
-            const [a, b] = [new Set(await of(servers.both[0])), new Set(await of(servers.both[1]))];
-            expect([...a.symmetricDifference(b)]).toEqual([]);
-          });
-        }
-      },
-    );
-
-    test.skipIf(lacks(upstreamBefore("1.35")))(
-      "have the same bootstrap roles and bindings",
-      async () => {
-        // Upstream creates them after it starts to serve.
+    test("have the same discovery, OpenAPI schemas and feature gates", async () => {
+      for (const { of } of inventories.filter(({ ignoresExtras }) => !ignoresExtras)) {
+        // Upstream publishes a custom resource's schema some time after it lists the resource.
         await eventually(async () => {
-          const ourLines = new Set(await roles(servers.both[0]));
-          const upstreamLines = new Set(await roles(servers.both[1]));
-          const upstreamNames = new Set([...upstreamLines].map(objectOfLine));
-          const widened = [...ourLines.difference(upstreamLines)]
-            .map(objectOfLine)
-            .filter((name) => upstreamNames.has(name));
-          expect([...upstreamLines.difference(ourLines)]).toEqual([]);
-          expect([...new Set(widened)].sort()).toEqual(widerRoles);
+          const [a, b] = [await linesOf(of, 0), await linesOf(of, 1)];
+          expect([...a.symmetricDifference(b)]).toEqual([]);
         });
-      },
-    );
+      }
+    });
+
+    test("have the same bootstrap roles and bindings", async () => {
+      // Upstream creates them after it starts to serve.
+      await eventually(async () => {
+        const ourLines = new Set(await roles(servers.both[0]));
+        const upstreamLines = new Set(await roles(servers.both[1]));
+        const upstreamNames = new Set([...upstreamLines].map(objectOfLine));
+        const widened = [...ourLines.difference(upstreamLines)]
+          .map(objectOfLine)
+          .filter((name) => upstreamNames.has(name));
+        expect([...upstreamLines.difference(ourLines)]).toEqual([]);
+        expect([...new Set(widened)].sort()).toEqual(widerRoles);
+      });
+    });
 
     test("print FlowSchemas in the order of their precedence", async () => {
       const path = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";

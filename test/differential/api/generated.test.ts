@@ -19,6 +19,7 @@ import { ruleCosts } from "./rule-costs.ts";
 import { type Servers, startServers } from "./servers.ts";
 import { Session } from "./session.ts";
 import { spellings } from "./spellings.ts";
+import { strictness } from "./strictness.ts";
 import { generatorsNeedingSockets, isWeb } from "./web-server.ts";
 import { webhookComparisons } from "./webhook-replies.ts";
 import { startWebhookServer, type WebhookServer } from "./webhook-server.ts";
@@ -31,6 +32,7 @@ const generators = {
   validatingPolicies,
   mutatingPolicies,
   spellings,
+  strictness,
 };
 
 const needsOf = (name: string): Need[] => [

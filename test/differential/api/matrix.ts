@@ -103,6 +103,18 @@ const envelopes = {
     ...request,
     path: request.path.replace(/\/namespaces\/[^/?]+\/(?!status|finalize)/, "/namespaces//"),
   }),
+  noNamespace: (request) => ({
+    ...request,
+    // A read would list the objects of other cases.
+    path:
+      request.path.includes("/widgets") && request.method !== "GET"
+        ? request.path.replace(/\/namespaces\/[^/?]+\//, "/")
+        : request.path,
+  }),
+  namedCoreGroup: (request) =>
+    (request.body as JsonObject | undefined)?.apiVersion === "v1"
+      ? withType(request, { apiVersion: "/v1" })
+      : request,
   noBody: withoutBody,
   noBodyAsText: (request) => typed("text/plain")(withoutBody(request)),
   noBodyAsPatch: (request) => typed(types.merge)(withoutBody(request)),
@@ -118,6 +130,7 @@ const envelopes = {
     request.method === "PATCH" ? request : withType(request, { kind: null, apiVersion: null }),
   unknownField: (request) => withType(request, { unknown: 1 }),
   table: accepting(TABLE),
+  tableAsProtobuf: accepting(`${TABLE.replace(types.json, types.protobuf)}, application/json`),
   tableOrJson: accepting(`${TABLE}, application/json`),
   metadataOnly: accepting("application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"),
   latin1: accepting("application/json; charset=iso-8859-1"),
@@ -307,8 +320,9 @@ async function playOn(client: Client, one: Case, name: string): Promise<RawRespo
     body: bodyOf(one, name, claimed),
     headers: one.verb ? { "impersonate-user": `only:${one.verb}` } : {},
   };
-  // Upstream has no table for this one.
-  const lacksTable = target.kind === "ResourceClaim" && subresource === "status";
+  // Upstream has no table for these.
+  const lacksTable =
+    /^(ResourceClaim|DeviceTaintRule)$/.test(target.kind) && subresource === "status";
   const envelope = lacksTable && one.envelope.startsWith("table") ? "plain" : one.envelope;
   const response = await client.send(envelopes[envelope](request));
   return [comparable(response), await client.send({ method: "GET", path: object })];

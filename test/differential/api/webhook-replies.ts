@@ -64,16 +64,22 @@ function bodiesOf(replier: Replier, otherVersion: string): Case[] {
   ];
   return [
     ...["", "null", "{}", "[]", "{"].map((body): Case => [`the body '${body}'`, () => body]),
+    ["in YAML", (review) => Bun.YAML.stringify(replier(review), null, 2)],
     withFields({ apiVersion: otherVersion }),
     withFields({ kind: "Other" }),
     withFields({ unknown: [1] }),
   ];
 }
 
+/** See accepted.ts. */
+const CORRUPT_OBJECT = /^Internal error occurred: StorageError: corrupt object.*? revision=\d+: /;
+
 /** Removes the names of upstream's source files and Go types. */
 const wordingOf = (message: string): string =>
   message
     .replace(/ in scheme "[^"]*"/, "")
+    .replace(/into Patch\.\d+ of/, "into Go value of")
+    .replace(CORRUPT_OBJECT, "")
     .replace(/(couldn't get version\/kind; json parse error): .*/, "$1");
 
 /** What a client sees of the webhook's reply. */
@@ -84,7 +90,7 @@ function outcomeOf({ code, text, warnings }: RawResponse, observe: Observe): str
   const { status, reason, message = "", details } = body;
   const error = {
     status,
-    reason,
+    reason: CORRUPT_OBJECT.test(message) ? undefined : reason,
     message: wordingOf(message),
     details: code === 500 ? undefined : details,
   };

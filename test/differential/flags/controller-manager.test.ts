@@ -3,6 +3,7 @@
 // @long
 // @peers upstream
 // @reads src/components/controller-manager/ src/controllers/framework/settings.ts
+
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { unusedManagerFlags } from "../../../src/components/controller-manager/upstream.ts";
 import { issueCertificate } from "../../../src/platform/crypto/certificate.ts";
@@ -11,6 +12,7 @@ import { certificateRequest, testPki } from "../../../src/testing/certificates.t
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
+import { comparedVersion } from "../setup.ts";
 import {
   codeOf,
   commandOf,
@@ -32,7 +34,7 @@ const MERGE = "application/merge-patch+json";
 const managerOf = (side: Side, api: TestApiServer, port: number): string[] => [
   ...commandOf(side, "kube-controller-manager"),
   ...[`--kubeconfig=${api.kubeconfig}`, "--leader-elect=false"],
-  ...(side === "kubun" ? ["--kubernetes-version=1.34"] : []),
+  ...(side === "kubun" ? [`--kubernetes-version=${comparedVersion}`] : []),
   ...["--bind-address=127.0.0.1", `--secure-port=${port}`],
 ];
 
@@ -43,7 +45,10 @@ async function startManager(
   prepare?: (api: TestApiServer) => Promise<void>,
 ): Promise<TestApiServer> {
   const api = stack.use(
-    await startApiServer({ kubernetesVersion: "1.34", disabledAdmission: ["ServiceAccount"] }),
+    await startApiServer({
+      kubernetesVersion: comparedVersion,
+      disabledAdmission: ["ServiceAccount"],
+    }),
   );
   await prepare?.(api);
   const port = freePort();
@@ -242,7 +247,7 @@ for (const side of sides)
 
     test("with the silent values, nodes get equal pod CIDRs, and there are no profiles", async () => {
       await using own = new AsyncDisposableStack();
-      const cluster = own.use(await startApiServer({ kubernetesVersion: "1.34" }));
+      const cluster = own.use(await startApiServer({ kubernetesVersion: comparedVersion }));
       for (const name of ["a", "b"]) await addNode(cluster, name, "True");
       const port = freePort();
       const manager = await own

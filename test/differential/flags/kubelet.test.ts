@@ -3,6 +3,7 @@
 // @long
 // @peers upstream
 // @reads src/components/kubelet/ src/components/model/upstream.ts
+
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { unusedKubeletFlags } from "../../../src/components/kubelet/upstream.ts";
@@ -14,6 +15,7 @@ import { freePort } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
 import { startUpstream } from "../kubelet/kubelets.ts";
 import { RecordingRuntime } from "../kubelet/recording-runtime.ts";
+import { comparedVersion } from "../setup.ts";
 import {
   codeOf,
   commandOf,
@@ -106,7 +108,10 @@ for (const side of sides)
     test("with the silent values, there are QoS cgroups, but no profiles, load averages or read-only port", async () => {
       await using stack = new AsyncDisposableStack();
       const api = stack.use(
-        await startApiServer({ kubernetesVersion: "1.34", disabledAdmission: ["ServiceAccount"] }),
+        await startApiServer({
+          kubernetesVersion: comparedVersion,
+          disabledAdmission: ["ServiceAccount"],
+        }),
       );
       const port = freePort();
       const log = await startKubelet(side, stack, api, port);

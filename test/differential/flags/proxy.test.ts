@@ -3,6 +3,7 @@
 // @long
 // @peers upstream
 // @reads src/components/proxy/ src/cmd/components/proxy.ts src/proxy/local-traffic.ts src/proxy/conntrack-
+
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
@@ -12,6 +13,7 @@ import { sh, TestNode } from "../../../src/proxy/testing.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
+import { comparedVersion } from "../setup.ts";
 import {
   commandOf,
   IGNORED_FLAG,
@@ -52,7 +54,11 @@ beforeAll(async () => {
     .ifname;
   const listen = [{ host: API_ADDRESS, port: 0 }];
   api = stack.use(
-    await startApiServer({ kubernetesVersion: "1.34", listen, certificateHosts: [API_ADDRESS] }),
+    await startApiServer({
+      kubernetesVersion: comparedVersion,
+      listen,
+      certificateHosts: [API_ADDRESS],
+    }),
   );
   await node.serve(0, 8080, "web");
   await node.serve("outside", 8080, "outside");

@@ -3,6 +3,7 @@
 // @long
 // @peers upstream
 // @reads src/components/serving/ src/components/model/process-flags.ts src/client/delegated-auth.ts
+
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:tls";
@@ -12,13 +13,14 @@ import { testPki } from "../../../src/testing/certificates.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
+import { comparedVersion } from "../setup.ts";
 import { codeOf, commandOf, get, needsOf, type Side, sides, Workspace } from "./programs.ts";
 
 setDefaultTimeout(2 * DEADLINE);
 
 const proxyPki = testPki();
 const api = await startApiServer({
-  kubernetesVersion: "1.34",
+  kubernetesVersion: comparedVersion,
   disabledAdmission: ["ServiceAccount"],
   requestHeaders: {
     clientCa: proxyPki.ca,
@@ -38,7 +40,7 @@ const delegated = ["authentication", "authorization"].map(
 const schedulerOf = (side: Side, port: number): string[] => [
   ...commandOf(side, "kube-scheduler"),
   ...[`--kubeconfig=${api.kubeconfig}`, "--leader-elect=false"],
-  ...(side === "kubun" ? ["--kubernetes-version=1.34"] : []),
+  ...(side === "kubun" ? [`--kubernetes-version=${comparedVersion}`] : []),
   ...["--bind-address=127.0.0.1", `--secure-port=${port}`],
 ];
 
@@ -53,7 +55,9 @@ async function serverCertificate(port: number, servername: string): Promise<stri
 
 test("a scheduler that is newer than its API server names the flag that it needs", async () => {
   await using space = new Workspace();
-  const command = [...schedulerOf("kubun", freePort()), "--kubernetes-version=1.37"];
+  await using older = await startApiServer({ kubernetesVersion: "1.34" });
+  const flags = [`--kubeconfig=${older.kubeconfig}`, "--kubernetes-version=1.37"];
+  const command = [...schedulerOf("kubun", freePort()), ...flags];
   const scheduler = await space.start(command, async () => true);
   await eventually(() => expect(scheduler.log()).toContain("pass --kubernetes-version 1.34"));
 });

@@ -2,13 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type * as core from "../../../src/api/gen/core/v1.ts";
-import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { Cluster } from "../../../src/library/cluster.ts";
 import { Scheduler } from "../../../src/scheduler/scheduler.ts";
 import { until } from "../../../src/testing/until.ts";
-import { upstream } from "../setup.ts";
-
-const VERSION = "1.34";
+import { comparedVersion, upstream } from "../setup.ts";
 
 export type Implementation = "kubun" | "upstream";
 
@@ -154,7 +151,7 @@ export async function startStages(implementation: Implementation): Promise<Stage
   const configuration = configurationWith(`http://127.0.0.1:${extender.port}`);
   const cluster = resources.use(
     await Cluster.start({
-      kubernetesVersion: VERSION,
+      kubernetesVersion: comparedVersion,
       apiServerArgs: ["disable-admission-plugins=TaintNodesByCondition,ServiceAccount"],
       controllerManagerArgs: ["controllers=serviceaccount-controller"],
       // Injected faults do not reach the built-in scheduler.
@@ -191,7 +188,7 @@ function configurationWith(urlPrefix: string): object {
 
 async function runKubun(cluster: Cluster, configuration: object): Promise<AsyncDisposable> {
   const { transport } = cluster.client;
-  const kubernetesVersion = parseKubernetesVersion(VERSION);
+  const kubernetesVersion = comparedVersion;
   const scheduler = new Scheduler({ transport, configuration, kubernetesVersion });
   await scheduler.start();
   return { [Symbol.asyncDispose]: () => scheduler.stop() };

@@ -1,5 +1,6 @@
 // What the registry does for every kind, reviews, and the guards of storage.
 
+import { types } from "../../../../src/apiserver/testing/raw-requests.ts";
 import { type Caller, containers, named, outcome, type Scenarios } from "./scenario.ts";
 
 const ADMISSION = "/apis/admissionregistration.k8s.io/v1";
@@ -48,6 +49,38 @@ export const genericScenarios: Scenarios = {
       outcome(await api.send("GET", `${api.core}/configmaps?watch=1&timeoutSeconds=-1`)),
       outcome(await api.send("GET", "/api/v1/componentstatuses?watch=1")),
     ];
+  },
+
+  async "the formats of a watch"(api) {
+    const seen: unknown[] = [];
+    for (const path of [
+      `${api.core}/configmaps`,
+      `/apis/example.com/v1/namespaces/${api.name}/widgets`,
+    ])
+      for (const type of [types.json, types.yaml, types.protobuf])
+        for (const as of ["", "Table", "PartialObjectMetadata"]) {
+          const accept = as ? `${type};as=${as};g=meta.k8s.io;v=v1` : type;
+          const answer = await api
+            .with({ accept })
+            .send("GET", `${path}?watch=1&timeoutSeconds=-1`);
+          seen.push([path, accept, answer.code]);
+        }
+    return seen;
+  },
+
+  async "the order of subresources in discovery"(api) {
+    const { resources } = await api.must("GET", "/apis/example.com/v1");
+    return resources.map(({ name }: { name: string }) => name);
+  },
+
+  async "streams without an upgrade, for a user who may only get"(api) {
+    await api.must("POST", `${api.core}/pods`, named("p", { spec: { containers } }));
+    const rule = { apiGroups: [""], resources: ["*"], verbs: ["get"] };
+    const reader = await api.restrictedTo("reader", [rule]);
+    const codes: number[] = [];
+    for (const stream of ["exec", "attach", "portforward"])
+      codes.push((await reader.send("GET", `${api.core}/pods/p/${stream}?stdout=1`)).code);
+    return codes;
   },
 
   async "a deletecollection with a limit"(api) {
