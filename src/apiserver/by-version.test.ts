@@ -565,3 +565,96 @@ test("/metrics has native histograms from 1.37, for a scraper that asks for prot
       new Set([3]),
     );
 });
+
+const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const codes = (responses: readonly ApiResponse[]): number[] => responses.map(({ code }) => code);
+
+test("a rule above embedded resources counts with bounded names from 1.37", async () => {
+  const items = {
+    type: "object",
+    "x-kubernetes-embedded-resource": true,
+    "x-kubernetes-preserve-unknown-fields": true,
+  };
+  const rule = "self.all(a, self.exists_one(b, a.metadata.name == b.metadata.name))";
+  const list = { type: "array", maxItems: 100, items, "x-kubernetes-validations": [{ rule }] };
+  expect(codes(await each((s) => define(s, "bundles", { properties: { list } })))).toEqual([
+    422, 422, 201,
+  ]);
+});
+
+test("an example for a CRD's metadata is refused from 1.36", async () => {
+  const properties = { metadata: { type: "object", example: {} } };
+  expect(codes(await each((s) => define(s, "exampleds", { properties })))).toEqual([201, 422, 422]);
+});
+
+test("a deleted CRD that a finalizer keeps takes no objects, in any version", async () => {
+  const created = await each(async (s) => {
+    const path = `${CRDS}/kepts.example.com`;
+    await define(s, "kepts", {});
+    await s.call("PATCH", path, { metadata: { finalizers: ["example.com/hold"] } }, MERGE);
+    await s.call("DELETE", path);
+    await until("the cleanup", async () =>
+      JSON.stringify((await s.call("GET", path)).body).includes("InstanceDeletionCompleted"),
+    );
+    const object = { apiVersion: "example.com/v1", kind: "KEPTS", metadata: { name: "a" } };
+    return s.call("POST", "/apis/example.com/v1/kepts", object);
+  });
+  expect(codes(created)).toEqual([403, 403, 403]);
+});
+
+test("a Service's Endpoints are left to their controller from 1.37, and its proxy has none", async () => {
+  const seen = await each(async (s) => {
+    const metadata = { name: "leaving" };
+    await s.call("POST", `${CORE}/services`, { metadata, spec: { ports: [{ port: 80 }] } });
+    await s.call("POST", `${CORE}/endpoints`, { metadata });
+    await s.call("DELETE", `${CORE}/services/leaving`);
+    return codes([
+      await s.call("GET", `${CORE}/endpoints/leaving`),
+      await s.call("GET", `${CORE}/services/leaving/proxy/`),
+    ]);
+  });
+  expect(seen).toEqual([
+    [404, 404],
+    [404, 404],
+    [200, 503],
+  ]);
+});
+
+test("a DeviceTaintRule of v1 is updated only with a resourceVersion", async () => {
+  const path = "/apis/resource.k8s.io/v1/devicetaintrules";
+  const rule = { metadata: { name: "blind" }, spec: { taint: { key: "a", effect: "NoSchedule" } } };
+  const s = servers[2]!;
+  const responses = [
+    await s.call("POST", path, rule),
+    await s.call("PUT", `${path}/blind`, rule),
+    await s.call("PUT", `${path}/blind/status`, rule),
+  ];
+  expect(codes(responses)).toEqual([201, 422, 422]);
+});
+
+test("the beta versions that v1 replaced are deprecated from 1.37", async () => {
+  const warnings = await Promise.all(
+    (["1.36", "1.37"] as const).map(async (kubernetesVersion) => {
+      const runtimeConfig = { "api/beta": true };
+      await using s = await startApiServer({ kubernetesVersion, runtimeConfig });
+      return warning(await s.call("GET", `${ADMISSION}beta1/mutatingadmissionpolicies`));
+    }),
+  );
+  expect(warnings).toEqual(["", has("unavailable in v1.40+; use admissionregistration.k8s.io/v1")]);
+});
+
+test("the reason of a refusal names its authorizer from 1.37", async () => {
+  const reasons = await each(async (s) => {
+    await s.call("POST", `${RBAC}/clusterrolebindings`, {
+      metadata: { name: "dangling" },
+      roleRef: { kind: "ClusterRole", name: "absent" },
+      subjects: [{ kind: "User", name: "dangling" }],
+    });
+    const spec = { user: "dangling", resourceAttributes: { verb: "get", resource: "pods" } };
+    const { body } = await s.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {
+      spec,
+    });
+    return body.status.reason.split(" ")[0];
+  });
+  expect(reasons).toEqual(["RBAC:", "RBAC:", "rbac:"]);
+});

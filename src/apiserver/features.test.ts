@@ -25,7 +25,7 @@ test("without gates an alpha field is dropped, and an alpha value refused", asyn
   const refused = await s.call("POST", PATH, pod("b", larger));
   expect([refused.code, refused.body.message]).toEqual([
     422,
-    'Pod "b" is invalid: spec.tolerations[0].operator: Unsupported value: "Gt": supported values: "Equal", "Exists"',
+    'Pod "b" is invalid: spec.tolerations[0].operator: Unsupported value: "Gt": supported values: "Equal", "Exists", "Lt", "Gt"',
   ]);
 });
 

@@ -97,6 +97,7 @@ export function createServerComponents(
     authorization ? () => authorization.steps : authorizationModes,
     node,
     rbac,
+    gates.has("ReasonNamesAuthorizer"),
   );
   const { issuer, signingKeyPem, publicKeysPem, signer, apiAudiences } = options.serviceAccount;
   const maxTokenSeconds = Math.floor(options.serviceAccountMaxTokenExpiration / 1000);
@@ -124,6 +125,7 @@ export function createServerComponents(
     resources,
     serviceCidrs,
     nodePorts: options.nodePorts,
+    deletesEndpoints: !gates.has("ServiceLeavesEndpoints"),
     warn: serviceWarnings(() => registry),
     now,
   });

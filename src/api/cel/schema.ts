@@ -21,10 +21,14 @@ import {
 } from "./model/types.ts";
 import {
   CelError,
+  Duration,
+  isMap,
   List,
   type ListKeyFunction,
   type MapValue,
   noSuchOverload,
+  Timestamp,
+  Uint,
   type Value,
 } from "./model/values.ts";
 
@@ -89,6 +93,25 @@ export function withTypeAndObjectMeta(schema: Schema): Schema {
   return isDeclared ? schema : { ...schema, properties: { ...schema.properties, ...resource } };
 }
 
+const MAX_NAME_LENGTH = 253;
+
+/** Like `withTypeAndObjectMeta`, with names no longer than valid ones. */
+function withBoundedNames(schema: Schema): Schema {
+  const resource = withTypeAndObjectMeta(schema);
+  if (resource === schema) return schema;
+  const given = schema.properties?.metadata?.properties;
+  const text = (field: string, max: number): Schema => ({
+    type: "string",
+    maxLength: Math.min(given?.[field]?.maxLength ?? max, max),
+  });
+  const properties = {
+    name: text("name", MAX_NAME_LENGTH),
+    generateName: text("generateName", MAX_NAME_LENGTH - 1),
+  };
+  const metadata = { type: "object", properties };
+  return { ...resource, properties: { ...resource.properties, metadata } };
+}
+
 const withSizeBounds = (t: Type, minSerializedSize: number, max?: number): Type => ({
   ...t,
   minSerializedSize,
@@ -113,10 +136,17 @@ function typeOfString({ format, maxLength, enum: values }: Schema): Type {
   return withSizeBounds(stringType, 2, maxLength === undefined ? longest : maxLength * 4);
 }
 
+interface TypeOptions {
+  /** Whether the schema is that of a resource, even if it is not an embedded one. */
+  readonly isResource?: boolean;
+  /** Whether cost estimates assume valid names in every resource, at any depth. */
+  readonly boundsNames?: boolean;
+}
+
 /** The CEL type of a schema; undefined if expressions cannot access the value. */
 export function typeOfSchema(
   given: Schema,
-  isResource = given["x-kubernetes-embedded-resource"] === true,
+  { isResource, boundsNames = false }: TypeOptions = {},
 ): Type | undefined {
   if (given["x-kubernetes-int-or-string"])
     return withSizeBounds(
@@ -124,10 +154,12 @@ export function typeOfSchema(
       1,
       given.maxLength === undefined ? MAX_REQUEST_BYTES - 2 : given.maxLength * 4,
     );
-  const schema = isResource ? withTypeAndObjectMeta(given) : given;
+  const asResource = boundsNames ? withBoundedNames : withTypeAndObjectMeta;
+  const schema = isResource || given["x-kubernetes-embedded-resource"] ? asResource(given) : given;
+  const nested: TypeOptions = { boundsNames };
   switch (schema.type) {
     case "array": {
-      const element = schema.items && typeOfSchema(schema.items);
+      const element = schema.items && typeOfSchema(schema.items, nested);
       return (
         element &&
         withSizeBounds(
@@ -139,8 +171,8 @@ export function typeOfSchema(
     }
     case "object":
       return typeof schema.additionalProperties === "object"
-        ? mapType(schema, schema.additionalProperties)
-        : objectType(schema);
+        ? mapType(schema, typeOfSchema(schema.additionalProperties, nested))
+        : objectType(schema, nested);
     case "string":
       return typeOfString(schema);
     case "boolean":
@@ -154,8 +186,7 @@ export function typeOfSchema(
   }
 }
 
-function mapType({ maxProperties }: Schema, values: Schema): Type | undefined {
-  const value = typeOfSchema(values);
+function mapType({ maxProperties }: Schema, value: Type | undefined): Type | undefined {
   // Each JSON map entry is counted as its value plus 6 bytes for the key, its quotes, a colon and a
   // comma.
   return (
@@ -168,11 +199,11 @@ function mapType({ maxProperties }: Schema, values: Schema): Type | undefined {
   );
 }
 
-function objectType({ properties = {}, required = [] }: Schema): Type {
+function objectType({ properties = {}, required = [] }: Schema, options: TypeOptions): Type {
   const fields = new Map<string, Type>();
   let minSerializedSize = 2;
   for (const [name, property] of Object.entries(properties)) {
-    const type = typeOfSchema(property);
+    const type = typeOfSchema(property, options);
     if (!type) continue;
     const escaped = escapeName(name);
     if (escaped !== undefined) fields.set(escaped, type);
@@ -185,14 +216,28 @@ function objectType({ properties = {}, required = [] }: Schema): Type {
 
 /** The key function for a list of type set or map. */
 function listKeyFunction(schema: Schema): ListKeyFunction | undefined {
-  if (schema["x-kubernetes-list-type"] === "set") return (v) => keyText(v);
+  if (schema["x-kubernetes-list-type"] === "set") return keyText;
   if (schema["x-kubernetes-list-type"] !== "map") return undefined;
   const keys = (schema["x-kubernetes-list-map-keys"] ?? []).map((key) => escapeName(key) ?? key);
   return (v) => JSON.stringify(keys.map((key) => keyText((v as MapValue).get(key) ?? null)));
 }
 
-const keyText = (v: Value): string =>
-  typeof v === "bigint" || typeof v === "number" ? `n${v}` : `${typeof v}${String(v)}`;
+/** A text that equal values share, and unequal ones do not. */
+function keyText(v: Value): string {
+  if (typeof v === "bigint" || typeof v === "number") return `n${v}`;
+  if (typeof v === "string") return JSON.stringify(v);
+  if (v instanceof Uint) return `n${v.value}`;
+  if (v instanceof Uint8Array) return `b${v.join(".")}`;
+  if (v instanceof Duration) return `d${v.nanos}`;
+  if (v instanceof Timestamp) return `t${v.nanos}`;
+  if (v instanceof List) {
+    const items = v.items.map(keyText);
+    return `[${v.keyOf ? items.sort() : items}]`;
+  }
+  if (!isMap(v)) return String(v);
+  const fields = v.keys().map((key) => `${keyText(key)}:${keyText(v.get(key) ?? null)}`);
+  return `{${fields.sort()}}${v instanceof ObjectValue ? v.hiddenFieldsText() : ""}`;
+}
 
 /** Returns the name of the Go type that a JSON value decodes to, for error messages. */
 function goType(json: unknown): string {
@@ -348,6 +393,15 @@ class ObjectValue implements MapValue {
     if (typeof key !== "string") return undefined;
     if (!this.#convertedFields.has(key)) this.#convertedFields.set(key, this.#read(key));
     return this.#convertedFields.get(key);
+  }
+
+  /** The preserved unknown fields, which can be all that tells two elements of a set apart. */
+  hiddenFieldsText(): string {
+    const { properties } = this.#schema;
+    const hidden = Object.entries(this.#json).filter(
+      ([name]) => properties && !Object.hasOwn(properties, name),
+    );
+    return hidden.length === 0 ? "" : keyText(fromUntypedJson(Object.fromEntries(hidden)));
   }
 
   /** Compares the preserved unknown fields. */

@@ -10,10 +10,9 @@ export const mediaTypes: Readonly<Record<Format, string>> = {
   cbor: "application/cbor",
 };
 
-/** The media type of a watch stream in each format. */
-export const streamTypes: Readonly<Record<Format, string>> = {
+/** The media type of a watch stream in each format that has one. */
+export const streamTypes: Readonly<Partial<Record<Format, string>>> = {
   json: "application/json",
-  yaml: "application/yaml;stream=watch",
   protobuf: "application/vnd.kubernetes.protobuf;stream=watch",
   cbor: "application/cbor-seq",
 };
@@ -166,7 +165,7 @@ function parametersOf(
     const ok = (options.transforms ?? []).some(
       (t) => t.kind === as.kind && t.group === as.group && t.version === as.version,
     );
-    if (!ok) return undefined;
+    if (!ok || (as.kind === "Table" && format !== "json" && format !== "yaml")) return undefined;
     out.as = as;
   }
   if (p.stream) {

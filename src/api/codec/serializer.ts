@@ -14,6 +14,7 @@ export interface DecodedObject {
   /** The YAML decoder's error message for duplicate keys. */
   readonly duplicatesMessage?: string;
   readonly isProtobuf?: boolean;
+  readonly isYaml?: boolean;
 }
 
 export interface DecodeObjectOptions {

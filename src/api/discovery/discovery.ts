@@ -180,7 +180,8 @@ export class Discovery {
   resources(gv: { group: string; version: string }): metaV1.APIResourceList | undefined {
     const served = this.#groups.find((g) => g.name === gv.group)?.versions.get(gv.version);
     if (!served) return undefined;
-    const resources = served.flatMap((info) => [
+    const byPlural = served.toSorted((a, b) => byName({ name: a.plural }, { name: b.plural }));
+    const resources = byPlural.flatMap((info) => [
       describeResource(info, this.#version),
       ...info.subresources.map((s) => describeSubresource(info, s)),
     ]);
@@ -188,7 +189,8 @@ export class Discovery {
       kind: "APIResourceList",
       ...(gv.group ? { apiVersion: "v1" } : {}),
       groupVersion: apiVersion(gv),
-      resources: resources.sort(byName),
+      // Upstream lists a custom resource's status before its scale.
+      resources: served.every((info) => info.definition) ? resources : resources.sort(byName),
     };
   }
 
@@ -274,10 +276,12 @@ function aggregate(info: Kind) {
     ...(info.categories.length > 0 ? { categories: [...info.categories] } : {}),
     ...(info.subresources.length > 0
       ? {
-          subresources: [...info.subresources].sort().map((subresource) => {
-            const s = subresourceOf(info, subresource);
-            return { subresource, responseKind: s.kind, verbs: [...s.verbs] };
-          }),
+          subresources: (info.definition ? info.subresources : info.subresources.toSorted()).map(
+            (subresource) => {
+              const s = subresourceOf(info, subresource);
+              return { subresource, responseKind: s.kind, verbs: [...s.verbs] };
+            },
+          ),
         }
       : {}),
   };

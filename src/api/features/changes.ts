@@ -62,6 +62,10 @@ export const versionChanges = {
       "The deletion cost annotation of a Binding is validated, as in a pod.",
     PulledEventNamesAccess: "The event for an image that is present says that the pod may use it.",
     ContainerEventsWithoutName: "The Created and Started events do not name the container.",
+    TokenControllerAlwaysRuns:
+      "kube-controller-manager's --controllers cannot turn off the token controller.",
+    ComparisonOperatorsListed:
+      "The error for the toleration operators Lt and Gt lists them, although their gate is off.",
   },
   "1.36": {
     NonStandardIPInvalid: "The warning for a non-standard IP address or CIDR calls it invalid.",
@@ -98,6 +102,9 @@ export const versionChanges = {
     BalanceChangeScored: "NodeResourcesBalancedAllocation scores the change in a node's balance.",
     ImageVolumesScored: "ImageLocality counts image volumes.",
     DeviceTaintRuleV1beta2: "DeviceTaintRule is served as v1beta2.",
+    WebhookAdmissionV1Only: "The webhook admission configuration has no v1alpha1.",
+    WaitingForDetachEvent:
+      "The Event for a volume on another node says 'Waiting for detach', not 'Multi-Attach error'.",
   },
   "1.37": {
     DeviceTaintRuleV1: "DeviceTaintRule is served as v1.",
@@ -146,6 +153,8 @@ export const versionChanges = {
       "A scheduling failure does not mention claims when none can be deallocated.",
     ImageVolumesInThreshold: "ImageLocality's upper threshold counts image volumes.",
     ProbePortNotFound: "The error for a probe's unknown port name says that it was not found.",
+    ServiceLeavesEndpoints: "The API server does not delete the Endpoints of a deleted Service.",
+    ReasonNamesAuthorizer: "The reason of an authorizer without an opinion begins with its name.",
   },
   "1.38": {
     CELIncludes: "CEL has the function includes.",

@@ -44,9 +44,7 @@ export interface Operation {
 export function responseTypes({ response, formats, stream }: Operation): readonly string[] {
   if (response === "string") return ["*/*"];
   const objects = formats.map((f) => mediaTypes[f]);
-  return stream
-    ? [...objects, ...formats.filter((f) => f !== "yaml").map((f) => streamTypes[f])]
-    : objects;
+  return stream ? [...objects, ...formats.flatMap((f) => streamTypes[f] ?? [])] : objects;
 }
 
 export interface Path {
@@ -109,12 +107,12 @@ const listParameters = [
   query(
     "fieldSelector",
     "string",
-    "Restricts the returned objects by their fields; everything by default.",
+    "Restricts the list of returned objects by their fields; everything by default.",
   ),
   query(
     "labelSelector",
     "string",
-    "Restricts the returned objects by their labels; everything by default.",
+    "Restricts the list of returned objects by their labels; everything by default.",
   ),
   query("limit", "integer", "The maximum number of objects in a page of a list."),
   query(
@@ -133,7 +131,11 @@ const listParameters = [
     "Begin a watch with events for all existing objects, followed by a bookmark.",
   ),
   query("timeoutSeconds", "integer", "Timeout of the list or watch in seconds."),
-  query("watch", "boolean", "Watch for changes instead of listing."),
+  query(
+    "watch",
+    "boolean",
+    "Watch for changes to the described resources instead of listing them.",
+  ),
 ];
 const deleteParameters = [
   dryRun,

@@ -57,9 +57,7 @@ export function compileRules(
   if (!schema) return undefined;
   const rules = (schema["x-kubernetes-validations"] ?? []).filter(({ rule }) => rule.trim() !== "");
   const type =
-    rules.length > 0
-      ? typeOfSchema(schema as Schema, isRoot || schema["x-kubernetes-embedded-resource"] === true)
-      : undefined;
+    rules.length > 0 ? typeOfSchema(schema as Schema, { isResource: isRoot }) : undefined;
   const nodeRules = type ? rules.map((rule) => compileRule(rule, type, options)) : [];
   const properties = new Map<string, CelRuleTree>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
@@ -322,9 +320,11 @@ function failure(
   const errors = new ErrorList();
   if (reason === "FieldValueForbidden") errors.forbidden(field, detail);
   else if (reason === "FieldValueRequired") errors.required(field, detail);
-  else if (reason === "FieldValueDuplicate") errors.duplicate(field, value);
   else if (typeof value === "object")
-    return { reason: "FieldValueInvalid", field, message: `Invalid value: ${detail}` };
+    return reason === "FieldValueDuplicate"
+      ? { reason, field, message: "Duplicate value" }
+      : { reason: "FieldValueInvalid", field, message: `Invalid value: ${detail}` };
+  else if (reason === "FieldValueDuplicate") errors.duplicate(field, value);
   else errors.invalid(field, value, detail);
   return errors.list[0]!;
 }

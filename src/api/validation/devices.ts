@@ -150,7 +150,10 @@ function validateConstraint(
     validateAttribute(distinctAttribute, `${field}.distinctAttribute`, errors);
   if (matchAttribute !== undefined || distinctAttribute !== undefined) return;
   if (errors.gates.allEnabled("DRAConsumableCapacity"))
-    errors.required(field, 'exactly one of "matchAttribute" or "distinctAttribute" is required');
+    errors.required(
+      field,
+      'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set',
+    );
   else errors.required(`${field}.matchAttribute`);
 }
 

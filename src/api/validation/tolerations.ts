@@ -43,7 +43,16 @@ export function validateTolerations(
             value,
             "must be a valid decimal integer in canonical form (e.g. '123', '-456', '0')",
           );
-      } else errors.notSupported(`${at}.operator`, operator, ["Equal", "Exists"]);
+      } else {
+        const isComparison = operator === "Gt" || operator === "Lt";
+        const listsAll = errors.gates.has("ComparisonOperatorsListed") && isComparison;
+        errors.notSupported(
+          `${at}.operator`,
+          operator,
+          ["Equal", "Exists", ...(listsAll ? ["Lt", "Gt"] : [])],
+          true,
+        );
+      }
     },
   );
 }

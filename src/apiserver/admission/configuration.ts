@@ -258,7 +258,7 @@ const manifestsReader =
       group: CONFIG_GROUP,
       versions: ["v1"],
       aliases:
-        kind === WEBHOOKS
+        kind === WEBHOOKS && !gates.has("WebhookAdmissionV1Only")
           ? [{ apiVersion: `${CONFIG_GROUP}/v1alpha1`, kind: "WebhookAdmission" }]
           : [],
       fields,

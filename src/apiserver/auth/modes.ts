@@ -26,16 +26,20 @@ export class UnionAuthorizer {
   readonly #steps: () => readonly ChainAuthorizer[];
   readonly #node: NodeAuthorizer;
   readonly #rbac: RbacAuthorizer;
+  readonly #namesAuthorizers: boolean;
 
   /**
    * @param steps the authorizers in order, or a function that returns them if the configuration can
    *   be reloaded
+   * @param namesAuthorizers whether each reason of a refusal begins with its authorizer's name
    */
   constructor(
     steps: readonly ChainAuthorizer[] | (() => readonly ChainAuthorizer[]),
     node: NodeAuthorizer,
     rbac: RbacAuthorizer,
+    namesAuthorizers = false,
   ) {
+    this.#namesAuthorizers = namesAuthorizers;
     this.#steps = typeof steps === "function" ? steps : () => steps;
     this.#node = node;
     this.#rbac = rbac;
@@ -59,17 +63,21 @@ export class UnionAuthorizer {
     error?: string,
   ): Decision | Promise<Decision> {
     if (index === steps.length) return { allowed: false, reason: reasons, ...(error && { error }) };
+    const step = steps[index]!;
     const next = (decision: Decision) => {
       if (decision.allowed || decision.denied) return decision;
+      const name = typeof step === "object" ? step.name : step.toLowerCase();
+      const reason =
+        decision.reason && this.#namesAuthorizers ? `${name}: ${decision.reason}` : decision.reason;
       return this.#decide(
         steps,
         index + 1,
         attributes,
-        reasons && decision.reason ? `${reasons}\n${decision.reason}` : reasons || decision.reason,
+        reasons && reason ? `${reasons}\n${reason}` : reasons || reason,
         error ?? decision.error,
       );
     };
-    const decision = this.#runStep(steps[index]!, attributes);
+    const decision = this.#runStep(step, attributes);
     return decision instanceof Promise ? decision.then(next) : next(decision);
   }
 

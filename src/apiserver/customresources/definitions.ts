@@ -272,7 +272,10 @@ export class CrdController {
     const { resources } = this.#registry;
     const isTerminating = () => {
       const currentCrd = this.#find(name) ?? this.#find(crdNameInOtherGroup(name) ?? name);
-      return currentCrd !== undefined && isCrdConditionTrue(currentCrd, "Terminating");
+      if (!currentCrd) return false;
+      // After the cleanup, another finalizer can keep the CRD. An object created then would outlive it.
+      const isDeleted = currentCrd.metadata.deletionTimestamp !== undefined;
+      return isDeleted || isCrdConditionTrue(currentCrd, "Terminating");
     };
     const { uid, generation } = definition.metadata;
     const id = { kind: "CustomResourceDefinition", name, uid, generation } as const;

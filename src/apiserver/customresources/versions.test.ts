@@ -1,13 +1,16 @@
 // CRDs with several versions, with and without a conversion webhook.
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { ConversionReview } from "../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { untilTrue } from "../../testing/until.ts";
 
 type Tile = KubeObject & { spec: { size?: string; width?: number; height?: number } };
 
+const store = new MemoryStore();
 let s: TestApiServer;
 let hook: Bun.Server<undefined>;
 let caBundle: string;
@@ -46,7 +49,7 @@ beforeAll(async () => {
       return Response.json(answer(review));
     },
   });
-  s = await startApiServer();
+  s = await startApiServer({ store });
 });
 afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
@@ -224,5 +227,34 @@ test("a webhook may change labels and annotations, and no other metadata", async
     { by: "hook" },
     { kept: "yes" },
     1,
+  ]);
+});
+
+test("an object that its webhook cannot convert can be deleted unsafely, and no other", async () => {
+  answer = converted;
+  await s.call("POST", V1, { metadata: { name: "stuck" }, spec: { size: "1x1" } });
+  const options = { ignoreStoreReadErrorWithClusterBreakingPotential: true };
+  const remove = async (path: string) => (await s.call("DELETE", `${path}/stuck`, options)).code;
+  expect(await remove(V2)).toBe(409);
+  answer = () => ({});
+  expect([await remove(V1), await remove(V2), await remove(V1)]).toEqual([409, 200, 404]);
+});
+
+test("metadata that is malformed in the store is dropped when it is read", async () => {
+  answer = converted;
+  const metadata = { name: "odd", uid: "1", annotations: { a: 1 }, labels: { a: "b" } };
+  const stored = { apiVersion: "example.com/v1", kind: "Tile", metadata, spec: { size: "1x1" } };
+  const key = Buffer.from("/registry/example.com/tiles/odd");
+  await store.txn([], [{ type: "put", key, value: Buffer.from(JSON.stringify(stored)) }]);
+  const { code, body } = await s.call(
+    "PATCH",
+    `${V1}/odd`,
+    { spec: { size: "2x2" } },
+    "application/merge-patch+json",
+  );
+  expect([code, body.metadata.annotations, body.metadata.labels]).toEqual([
+    200,
+    undefined,
+    { a: "b" },
   ]);
 });

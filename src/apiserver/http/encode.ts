@@ -122,7 +122,7 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
   if (format === "cbor") return (await import("./encode-cbor.ts")).cborEncoder;
   const { yamlSerializer } = await import("../../api/codec/yaml.ts");
-  // Watch events are encoded synchronously, so they cannot use the YAML worker thread. Large or
+  // Errors and discovery are encoded synchronously, so they cannot use the YAML worker thread. Large or
   // deeply nested objects are written as JSON instead, which is valid YAML and a hundred times
   // faster to encode.
   const object = (o: object) =>
@@ -132,16 +132,7 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
         : yamlSerializer
       ).encodeObject(o),
     );
-  return {
-    object,
-    item: (_info, o) => object(o),
-    wrapItem: (_info, item) => item,
-    event: (type, object) => [
-      utf8(`type: ${type}\nobject:\n`),
-      utf8(Buffer.from(object).toString().replace(/^/gm, "  ").trimEnd()),
-      utf8("\n---\n"),
-    ],
-  };
+  return { ...jsonEncoder, object };
 }
 
 /** Command-line tools and browsers get indented JSON unless the query says otherwise. */

@@ -55,6 +55,8 @@ export interface ResourceRequest {
   readonly warnings: Warnings;
 }
 
+const streamFormats = ["json", "protobuf"] as const;
+
 const withoutTable = metaTransforms.filter((t) => t.kind !== "Table");
 
 /**
@@ -84,6 +86,8 @@ function negotiateFormat(
     stream,
   });
   if (!negotiated) throw notAcceptable(formats.map((f) => mediaTypes[f]));
+  if (stream && !streamTypes[negotiated.format])
+    throw notAcceptable(streamFormats.map((f) => `${mediaTypes[f]};stream=watch`));
   negotiated.pretty = !stream && (negotiated.pretty || wantsPretty(incoming, query));
   const { includeObject: include = "" } = decodeParameters(query, ["includeObject"]);
   if (negotiated.as?.kind === "Table" && !["", "None", "Metadata", "Object"].includes(include))
@@ -386,7 +390,7 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
   const reply: Reply = new Reply(
     200,
     {
-      "content-type": streamTypes[form.negotiated.format],
+      "content-type": streamTypes[form.negotiated.format]!,
       "cache-control": "no-cache, private",
       ...warnings.headerFields,
     },

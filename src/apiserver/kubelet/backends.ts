@@ -126,7 +126,7 @@ export class ProxyBackends {
       const endpoints = await (service ? found : found.catch(() => missingService(name)));
       return fromRandomStart(endpoints.subsets);
     }
-    const { ipFamilies } = (service ?? missingService(name)).spec;
+    const ipFamilies = service?.spec.ipFamilies;
     const rank = ({ addressType }: discovery.EndpointSlice) =>
       addressType === ipFamilies?.[0] ? 0 : 1;
     const slices = registry.resources

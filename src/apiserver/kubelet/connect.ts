@@ -187,6 +187,7 @@ export class ConnectHandler {
       return this.#proxy(request);
     }
     if (isStream(target.subresource)) {
+      await this.#authorizeStream(request);
       await this.#admit(request, connectOptions(target.subresource, query));
       await this.#pod(target);
       throw badRequest("Upgrade request required");
@@ -214,16 +215,19 @@ export class ConnectHandler {
    * upgrade.
    */
   async upgrade(request: ConnectRequest): Promise<UpgradeReply> {
-    const { context, target } = request;
-    const kind = target.subresource;
+    const kind = request.target.subresource;
     await this.#authorize(request);
     if (kind === "proxy") return this.#proxyUpgrade(request);
     if (!isStream(kind)) throw badRequest("this subresource can't be upgraded");
-    // A WebSocket uses GET, so without this gate the get verb is enough.
-    if (this.#api.registry.gates.enabled("AuthorizePodWebsocketUpgradeCreatePermission"))
-      await this.#api.authorize(context, "create", target);
+    await this.#authorizeStream(request);
     const location = await this.#streamLocation(request, kind);
     return new UpgradeReply((upgrade) => this.#kubelets.upgrade(kind, location, upgrade));
+  }
+
+  /** A WebSocket uses GET, so without the gate the get verb is enough. */
+  async #authorizeStream({ context, target }: ConnectRequest): Promise<void> {
+    if (this.#api.registry.gates.enabled("AuthorizePodWebsocketUpgradeCreatePermission"))
+      await this.#api.authorize(context, "create", target);
   }
 
   /** Admits a stream, and finds its kubelet. */

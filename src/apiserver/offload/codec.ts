@@ -1,11 +1,14 @@
 // Parsing of request bodies and encoding of YAML responses: on the main thread
 // if they are small, in the worker otherwise.
+
 import type { Format } from "../../api/codec/media.ts";
 import { type DecodedObject, jsonSerializer } from "../../api/codec/serializer.ts";
 import { serializerOf } from "../../api/codec/serializers.ts";
 import { JsonSyntaxError } from "../../api/codec/strict.ts";
+import { isObject } from "../../api/equal.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH, MAX_OBJECT_BYTES } from "../../api/limits.ts";
 import { badRequest } from "../../api/status.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer, isUtf8 } from "../../platform/buffer.ts";
 import { checkResultSize } from "./outcome.ts";
 import { taskThread } from "./thread.ts";
@@ -74,10 +77,29 @@ export async function parseBody(
   format: Format,
   user: string,
 ): Promise<DecodedObject> {
+  const parsed = await parseAnywhere(bytes, format, user);
+  return format === "yaml" ? { ...parsed, isYaml: true } : parsed;
+}
+
+function parseAnywhere(
+  bytes: Uint8Array,
+  format: Format,
+  user: string,
+): DecodedObject | Promise<DecodedObject> {
   if (format === "yaml" ? bytes.length <= INLINE_YAML_BYTES : !isLargeBody(bytes))
     return parse(bytes, format);
   const json = format === "yaml" && !isLargeBody(bytes) ? asPlainJson(bytes) : undefined;
   return json ?? inWorker(user, { codec: "parse", args: [bytes, format] });
+}
+
+/**
+ * A webhook's reply, as JSON if it is an object in YAML. Upstream goes by the first character, and
+ * not by the content type. Any other text is left for the JSON decoder to refuse.
+ */
+export async function replyAsJson(text: string): Promise<string> {
+  if (/^\s*\{/.test(text)) return text;
+  const parsed = await parseBody(Buffer.from(text), "yaml", "").catch(() => undefined);
+  return isObject(parsed?.value) ? stringifyJson(parsed.value) : text;
 }
 
 /**

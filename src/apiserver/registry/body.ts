@@ -13,6 +13,13 @@ import { ErrorList } from "../../api/validation/errors.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { ApiObject, MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
+import {
+  type Duplicates,
+  duplicateErrors,
+  sortedErrors,
+  structErrors,
+  warningsOf,
+} from "./strict.ts";
 
 /** Upstream holds all 64 bits of an integer field, and this server those of a double. */
 export const INEXACT_INTEGER = `cannot be stored exactly: use a value between -${Number.MAX_SAFE_INTEGER} and ${Number.MAX_SAFE_INTEGER}, exclusive`;
@@ -24,23 +31,16 @@ export interface RequestScope {
   readonly context: RequestContext;
 }
 
-export interface Body {
+export interface Body extends Duplicates {
   /** The parsed JSON, YAML or CBOR, or the object decoded from protobuf. */
   readonly value: unknown;
-  /** Paths of duplicate fields. */
-  readonly duplicates?: readonly string[];
-  /** The parser's own message about duplicates, if any. */
-  readonly duplicatesMessage?: string;
+  readonly isYaml?: boolean;
+  /** Set if the value is the result of a patch: the strict errors of the patch itself. */
+  readonly patchErrors?: readonly string[];
   readonly isProtobuf?: boolean;
   /** The result of a server-side apply, which upstream does not decode again. */
   readonly isApplyResult?: boolean;
 }
-
-/** The messages for duplicate fields. */
-export const duplicateMessages = ({ duplicates = [], duplicatesMessage }: Body): string[] =>
-  duplicatesMessage === undefined
-    ? duplicates.map((path) => `duplicate field "${path}"`)
-    : [duplicatesMessage];
 
 /** The body cannot be decoded as its kind. */
 export class BodyDecodeError extends StatusError {
@@ -57,6 +57,9 @@ export class BodyDecodeError extends StatusError {
 
 const undecodable = (info: Kind, detail: string) => new BodyDecodeError(info, detail);
 
+/** "/v1" spells out the empty name of the core group. */
+export const canonicalVersion = (given: string): string => given.replace(/^\/(?=[^/]+$)/, "");
+
 /**
  * Returns a body's apiVersion and kind. If either is missing, it defaults to the value implied by
  * the request path.
@@ -67,7 +70,10 @@ function typeOf(
 ): [apiVersion: string, kind: string] {
   const stringOr = (given: unknown, expected: string): string =>
     (typeof given === "string" && given) || expected;
-  return [stringOr(body.apiVersion, apiVersion(info)), stringOr(body.kind, info.kind)];
+  return [
+    canonicalVersion(stringOr(body.apiVersion, apiVersion(info))),
+    stringOr(body.kind, info.kind),
+  ];
 }
 
 /**
@@ -150,9 +156,10 @@ export function decodeBody(
   }
   // Protobuf has no strict decoding: unknown fields from a newer client are silently ignored.
   if (!body.isProtobuf && !body.isApplyResult)
-    reportStrictErrors(info, [...decoded.unknownFields, ...duplicateMessages(body)], context);
+    reportStrictErrors(info, strictErrorsOf(info, body, decoded.unknownFields), context);
   const object = decoded.object as Partial<MutableObject> as MutableObject;
   object.metadata ??= {};
+  if (object.apiVersion) object.apiVersion = canonicalVersion(object.apiVersion);
   if (decoded.rounded) {
     const errors = new ErrorList();
     errors.invalid(decoded.rounded.field, decoded.rounded.value, INEXACT_INTEGER);
@@ -176,18 +183,33 @@ export function unchangedSpec(
     : undefined;
 }
 
+function strictErrorsOf(info: Kind, body: Body, unknownFields: readonly string[]): string[] {
+  const duplicates = body.patchErrors ?? duplicateErrors(body);
+  if (info.schema.customShape) return [...duplicates, ...unknownFields];
+  return body.patchErrors || body.isYaml
+    ? sortedErrors(body.value, unknownFields, duplicates)
+    : structErrors(body.value, unknownFields, body);
+}
+
 /** Rejects, warns about or ignores unknown and duplicate fields, according to fieldValidation. */
-export function reportStrictErrors(
-  info: Kind,
-  found: readonly string[],
-  context: RequestContext,
-): void {
+function reportStrictErrors(info: Kind, found: readonly string[], context: RequestContext): void {
   if (found.length === 0) return;
-  const problems = found
-    .slice(0, MAX_STRICT_ERRORS)
-    .map((text) => truncated(text, MAX_CAUSE_LENGTH));
   const { fieldValidation = "Warn" } = context;
   if (fieldValidation === "Strict")
-    throw undecodable(info, `strict decoding error: ${problems.join(", ")}`);
-  if (fieldValidation === "Warn") for (const p of problems) context.warn?.(p);
+    throw undecodable(info, `strict decoding error: ${limited(found).join(", ")}`);
+  if (fieldValidation === "Warn")
+    for (const warning of limited(found.flatMap(warningsOf))) context.warn?.(warning);
+}
+
+const limited = (errors: readonly string[]): string[] =>
+  errors.slice(0, MAX_STRICT_ERRORS).map((text) => truncated(text, MAX_CAUSE_LENGTH));
+
+/** An applied configuration is checked for duplicates only after it has been merged. */
+export function reportAppliedDuplicates({ info, gates, context }: RequestScope, body: Body): void {
+  const errors = duplicateErrors(body);
+  if (errors.length === 0 || context.fieldValidation !== "Strict")
+    return reportStrictErrors(info, errors, context);
+  const what = gates.has("PatchDecodingErrors") ? "patch" : "YAML";
+  const cause = limited(errors).join(", ");
+  throw badRequest(`error strict decoding ${what}: error converting YAML to JSON: ${cause}`);
 }

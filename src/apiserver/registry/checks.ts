@@ -5,10 +5,10 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { type FieldError, invalid } from "../../api/status.ts";
 import { toDeclarativeErrors } from "../../api/validation/declarative.ts";
-import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { Errors, TooManyErrors } from "../../api/validation/errors.ts";
 import { validate } from "../../api/validation/mod.ts";
+import { withVersionWording } from "../../api/validation/version-wording.ts";
 import { rewordForVersion } from "../../api/warnings/addresses.ts";
 import { warningsOf } from "../../api/warnings/mod.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
@@ -46,7 +46,7 @@ export function validateWrite(
       throw invalid(
         { group: info.group, kind: info.kind },
         object.metadata.name ?? "",
-        withEarlierWording(
+        withVersionWording(
           info.kind,
           info.definition ? errors : toDeclarativeErrors(info.kind, errors, gates),
           gates,

@@ -195,9 +195,8 @@ test("a client that prefers protobuf gets JSON, and one that accepts nothing els
     406,
     "NotAcceptable",
   ]);
-  // Table itself supports protobuf.
   const table = await ask(AT, `${protobuf};as=Table;g=meta.k8s.io;v=v1`);
-  expect([table.status, table.headers.get("content-type")]).toEqual([200, protobuf]);
+  expect(table.status).toBe(406);
 });
 
 test("another server finds the existing objects, and sees the first one's writes", async () => {

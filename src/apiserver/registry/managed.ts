@@ -17,7 +17,7 @@ import { badRequest } from "../../api/status.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestScope } from "./body.ts";
-import { type Body, decodeBody, duplicateMessages, reportStrictErrors } from "./body.ts";
+import { type Body, canonicalVersion, decodeBody, reportAppliedDuplicates } from "./body.ts";
 import { type Conversions, otherVersions } from "./manager-versions.ts";
 
 const UNKNOWN_MANAGER = "unknown";
@@ -103,12 +103,13 @@ export function serverSideApply(
   const [given, kind] = ["apiVersion", "kind"]
     .map((name) => (value as Record<string, unknown>)[name])
     .map((v) => (typeof v === "string" ? v : ""));
-  if (given !== apiVersion(info) || kind !== info.kind)
+  if (canonicalVersion(given!) !== apiVersion(info) || kind !== info.kind)
     throw badRequest(
       `invalid object type: ${given!.includes("/") ? given : `/${given}`}, Kind=${kind}`,
     );
   const schema = schemaForVersion(gates.version, info.schema);
-  const result = apply(current && asManaged(info, current, gates.version), value, {
+  const applied = { ...value, apiVersion: apiVersion(info) };
+  const result = apply(current && asManaged(info, current, gates.version), applied, {
     ...versionsOf(info, subresource, conversions),
     schema,
     empty: asManaged(info, emptyObject(schema), gates.version),
@@ -118,6 +119,6 @@ export function serverSideApply(
     force: context.force,
     requiresAllKeys: !gates.has("OptionalListKeys"),
   });
-  reportStrictErrors(info, duplicateMessages(body), context);
+  reportAppliedDuplicates(scope, body);
   return decodeBody(scope, { value: result.object, isApplyResult: true });
 }

@@ -26,6 +26,7 @@ import {
   unchangedSpec,
   validateCustomType,
 } from "./body.ts";
+import { duplicateErrors, jsonPatchErrors } from "./strict.ts";
 
 /** Where the error of a strategic merge patch prints the patch. */
 const QUOTED_PATCH = /(?<= in map: ).*/s;
@@ -81,14 +82,34 @@ export function patchObject(
     next = { ...(next as object), kind: current.kind, apiVersion: current.apiVersion };
   else if (info.schema.customShape && next) validateCustomType(info, next);
   const spec = subresource === "status" ? unchangedSpec(info, current, next) : undefined;
+  const patchErrors =
+    type === "json" ? jsonPatchErrors(patch.value, patch) : duplicateErrors(patch);
   const object = decodePatched(
     scope,
     type,
-    { ...patch, value: spec ? { ...(next as object), spec: undefined } : next },
+    { patchErrors, value: spec ? { ...(next as object), spec: undefined } : next },
     patch,
   );
   if (spec) object.spec = spec;
   return object;
+}
+
+const goKinds: Readonly<Record<string, string>> = {
+  array: "slice",
+  object: "map",
+  number: "int64",
+};
+
+/**
+ * Upstream converts the result of a strategic merge patch without JSON, and so has other words for
+ * a value that is not the expected map or list.
+ */
+function asConversionError(detail: string): string {
+  const [, sent, type] = /^json: cannot unmarshal (\w+) into .* of type (\S+)$/.exec(detail) ?? [];
+  if (!sent || !type) return detail;
+  const kind = goKinds[sent] ?? sent;
+  if (type.startsWith("map[")) return `cannot restore map from ${kind}`;
+  return /^\[\](?!uint8)/.test(type) ? `cannot restore slice from ${kind}` : detail;
 }
 
 /** The object was valid before, so a decoding error is reported as an invalid patch. */
@@ -108,8 +129,9 @@ function decodePatched(
   } catch (error) {
     if (!(error instanceof BodyDecodeError)) throw error;
     const value = type === "strategic" ? goText(patch.value) : stringifyJson(next.value);
+    const detail = type === "strategic" ? asConversionError(error.detail) : error.detail;
     const isHidden = isSecret({ kind: scope.info.kind, apiVersion: apiVersion(scope.info) });
-    const message = `Invalid value: ${JSON.stringify(isHidden ? REDACTED : value)}: ${error.detail}`;
+    const message = `Invalid value: ${JSON.stringify(isHidden ? REDACTED : value)}: ${detail}`;
     throw invalid({ kind: "" }, "", [{ reason: "FieldValueInvalid", field: "patch", message }]);
   }
 }

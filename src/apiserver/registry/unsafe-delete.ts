@@ -1,5 +1,6 @@
 // Deletes an object that can't be read from the store, without admission, finalizers or
 // preconditions (KEP-3926).
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { conflict, invalid, notFound, type StatusError } from "../../api/status.ts";
 import { ErrorList } from "../../api/validation/errors.ts";
@@ -9,6 +10,7 @@ import { objectKey } from "../storage/keys.ts";
 import { checkDeleteOptions, type DeleteOptions, type DeleteResult } from "./delete.ts";
 import { groupResourceOf } from "./read.ts";
 import type { Resource } from "./registry.ts";
+import { loadServedView } from "./view.ts";
 
 const OPTION = "ignoreStoreReadErrorWithClusterBreakingPotential";
 const conflictingOptions = [
@@ -50,6 +52,11 @@ export async function removeUnreadable(
     watchCache,
     key,
     Boolean(context.dryRun || options.dryRun?.length),
+    (entry) =>
+      Promise.try(() => loadServedView(resource, entry)).then(
+        () => true,
+        () => false,
+      ),
   );
   if (found === "absent") throw notFound(groupResourceOf(resource), name);
   if (found === "unreadable")

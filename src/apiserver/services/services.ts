@@ -28,6 +28,8 @@ const REPAIR_INTERVAL = 180_000;
 
 export interface ServiceAllocationOptions extends ClusterIpOptions {
   nodePorts: PortRange;
+  /** Whether a Service's Endpoints go with it, even if no controller runs. */
+  deletesEndpoints: boolean;
 }
 
 const logFailure = (error: unknown): void =>
@@ -126,13 +128,13 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
         if (!stored) return;
         await Promise.all([
           this.#release(nodePortsOf(service.spec)),
-          this.#deleteEndpoints(service),
+          this.#options.deletesEndpoints && this.#deleteEndpoints(service),
         ]);
       },
     };
   }
 
-  /** As upstream, they go with the Service even if no controller runs. A failure is only logged. */
+  /** A failure is only logged. */
   async #deleteEndpoints({ metadata: { namespace, name } }: core.Service): Promise<void> {
     const { resources, now } = this.#options;
     const { storage, watchCache } = resources.mustFind("", "v1", "endpoints");

@@ -400,7 +400,9 @@ describe("deleteUnreadable", () => {
   ] as const)("reports %s", async (_, value, isDryRun, state, isKept) => {
     using s = await startStorage();
     if (value) await s.store.put("a", value);
-    expect(await s.storage.deleteUnreadable(s.watchCache, "a", isDryRun)).toBe(state);
+    expect(await s.storage.deleteUnreadable(s.watchCache, "a", isDryRun, async () => true)).toBe(
+      state,
+    );
     expect((await s.store.read("a")) !== undefined).toBe(isKept);
   });
 
@@ -411,7 +413,9 @@ describe("deleteUnreadable", () => {
       await s.store.put("a");
       return s.store.txn(...request);
     });
-    expect(await s.storage.deleteUnreadable(s.watchCache, "a", false)).toBe("readable");
+    expect(await s.storage.deleteUnreadable(s.watchCache, "a", false, async () => true)).toBe(
+      "readable",
+    );
     expect(await s.store.object("a")).toEqual(thing("a"));
   });
 
@@ -419,7 +423,7 @@ describe("deleteUnreadable", () => {
     using s = await startStorage();
     await s.storage.waitForRevision(await s.store.put("a", "k8s:enc:secret"));
     s.store.pauseWatch();
-    const deleting = s.storage.deleteUnreadable(s.watchCache, "a", false);
+    const deleting = s.storage.deleteUnreadable(s.watchCache, "a", false, async () => true);
     expect(await isPending(deleting)).toBe(true);
     await s.store.resumeAfter(deleting);
     expect(() => s.watchCache.checkReadable()).not.toThrow();

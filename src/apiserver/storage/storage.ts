@@ -67,17 +67,20 @@ export class Storage extends Cacher {
   /**
    * Deletes a key only if its value can't be decrypted or decoded. Returns the state that the key
    * was in.
+   * @param canServe whether a decoded object can also be converted to the request's version
    */
   async deleteUnreadable(
     watchCache: WatchCache,
     key: string,
     isDryRun: boolean,
+    canServe: (entry: Entry) => Promise<boolean>,
   ): Promise<"absent" | "readable" | "unreadable"> {
     const storeKey = this.key(watchCache, key);
     for (;;) {
       const [kv] = (await this.#call(this.client.range(storeKey))).kvs;
       if (!kv) return "absent";
-      if (this.#isReadable(kv)) return "readable";
+      const object = this.#decoded(kv);
+      if (object && (await canServe(new Entry(key, kv.modRevision, object)))) return "readable";
       if (isDryRun) return "unreadable";
       const unchanged: Compare = {
         key: storeKey,
@@ -94,12 +97,11 @@ export class Storage extends Cacher {
     }
   }
 
-  #isReadable(kv: KeyValue): boolean {
+  #decoded(kv: KeyValue): KubeObject | undefined {
     try {
-      this.codec.decode(kv);
-      return true;
+      return this.codec.decode(kv);
     } catch {
-      return false;
+      return undefined;
     }
   }
 

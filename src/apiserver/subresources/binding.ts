@@ -7,7 +7,6 @@ import { dns1123Subdomain } from "../../api/names.ts";
 import { withPodCondition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, conflict, invalid } from "../../api/status.ts";
-import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { ErrorList } from "../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../api/validation/meta.ts";
 import {
@@ -15,6 +14,7 @@ import {
   validatePodAnnotations,
   validatePodAnnotationsUpdate,
 } from "../../api/validation/pod-annotations.ts";
+import { withVersionWording } from "../../api/validation/version-wording.ts";
 import { topologyLabels } from "../admission/topology.ts";
 import { checkPreconditions } from "../registry/preconditions.ts";
 import type { Subresource } from "../registry/registry.ts";
@@ -69,7 +69,7 @@ export const binding: Subresource<core.Binding> = {
       throw invalid(
         { kind: "Binding" },
         target.name,
-        withEarlierWording("Binding", errors.list, registry.gates),
+        withVersionWording("Binding", errors.list, registry.gates),
       );
     if (name && name !== target.name)
       throw badRequest("name in URL does not match name in Binding object");

@@ -9,9 +9,9 @@ import type { KubeObject } from "../../api/object.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid } from "../../api/status.ts";
-import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { validateObjectMeta } from "../../api/validation/meta.ts";
+import { withVersionWording } from "../../api/validation/version-wording.ts";
 import { runAdmission } from "../registry/admit.ts";
 import { managedFieldsOf } from "../registry/managed.ts";
 import { mutableCopy } from "../registry/patch.ts";
@@ -38,16 +38,17 @@ export interface ReplicasAccessor {
   write(object: KubeObject, desired: number): void;
 }
 
-/** A Scale's labels and annotations are not stored, but must be valid. */
+/** A Scale's labels and annotations are not stored, but had to be valid before 1.37. */
 function validateScale({ metadata, spec }: autoscaling.Scale, gates: FeatureGates): void {
   const errors = new Errors(gates);
-  validateObjectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
+  if (!gates.has("ScaleMetadataIgnored"))
+    validateObjectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
   errors.nonNegative("spec.replicas", spec?.replicas);
   if (errors.list.length > 0)
     throw invalid(
       { group: "autoscaling", kind: "Scale" },
       metadata.name ?? "",
-      withEarlierWording("Scale", errors.list, gates),
+      withVersionWording("Scale", errors.list, gates),
     );
 }
 
@@ -108,8 +109,7 @@ export function scaleSubresource(
         } as const;
         const validated = (mutated: autoscaling.Scale): autoscaling.Scale => {
           const metadata = { ...mutated.metadata, name: target.name, namespace: target.namespace };
-          if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
-            validateScale({ ...mutated, metadata }, registry.gates);
+          if (!resource.info.definition) validateScale({ ...mutated, metadata }, registry.gates);
           return { ...old, spec: mutated.spec };
         };
         const desired = await runAdmission(registry, { ...attributes, object: sent }, validated);

@@ -673,8 +673,8 @@ function responses({ call, get }: Client): void {
     const refusal = async (): Promise<string> =>
       (await get(`${CORE}/secrets`, { "impersonate-user": "bound" })).text();
     await until("the binding", async () => (await refusal()).includes("RBAC"));
-    expect(JSON.parse(await refusal()).message).toEndWith(
-      '"kube-public": RBAC: role.rbac.authorization.k8s.io "absent" not found',
+    expect(JSON.parse(await refusal()).message).toMatch(
+      /"kube-public": (rbac: )?RBAC: role.rbac.authorization.k8s.io "absent" not found$/,
     );
   });
 

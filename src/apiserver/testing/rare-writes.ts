@@ -249,10 +249,9 @@ export function rareWrites(call: Call): void {
       metadata: { labels: { a: "/" } },
       spec: { replicas: -1 },
     });
-    expect(details).toMatchObject({
-      kind: "Scale",
-      causes: [{ field: "metadata.labels" }, { field: "spec.replicas" }],
-    });
+    const { minor } = (await call("GET", "/version")) as unknown as { minor: string };
+    const fields = [...(Number(minor) < 37 ? ["metadata.labels"] : []), "spec.replicas"];
+    expect(details).toMatchObject({ kind: "Scale", causes: fields.map((field) => ({ field })) });
     await apply("scale", { apiVersion: "autoscaling/v1", kind: "Scale", spec: { replicas: 1 } });
     expect(
       managersOf(await apply("status", { apiVersion: "v1", kind: "ReplicationController" })),

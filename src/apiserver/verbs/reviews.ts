@@ -20,8 +20,8 @@ import {
 } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { aggregateMessages, badRequest, invalid } from "../../api/status.ts";
-import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
+import { withVersionWording } from "../../api/validation/version-wording.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { UnionAuthorizer } from "../auth/modes.ts";
 import { TokenNotes } from "../auth/tokens/source.ts";
@@ -170,7 +170,7 @@ const ignored = new Set([
 
 function throwIfInvalid(kind: string, errors: Errors): void {
   if (errors.list.length)
-    throw invalid({ group: AUTHZ, kind }, "", withEarlierWording(kind, errors.list, errors.gates));
+    throw invalid({ group: AUTHZ, kind }, "", withVersionWording(kind, errors.list, errors.gates));
 }
 
 function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attributes {

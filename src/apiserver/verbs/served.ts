@@ -68,10 +68,11 @@ function fitsTarget(
  */
 export function checkServed(info: Kind | undefined, verb: string, target: Target): void {
   if (!info || !hasPath(info, target)) throw unknownPath();
+  const isRead = verb === "list" || verb === "watch";
+  if (info.definition && info.namespaced && !target.namespace && !isRead) throw unknownPath();
   if (target.subresource) checkSubresource(info, verb, target, target.subresource);
   else if (!info.verbs.includes(verb) || !fitsTarget(info, verb, target))
     throw unsupportedVerb(info, verb);
   // As in /namespaces//secrets, from an unset variable. Only a read may take it for all namespaces.
-  if (target.namespace === "" && verb !== "list" && verb !== "watch")
-    throw info.definition ? unknownPath() : badRequest("Namespace parameter required.");
+  if (target.namespace === "" && !isRead) throw badRequest("Namespace parameter required.");
 }

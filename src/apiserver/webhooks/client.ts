@@ -15,6 +15,7 @@ import { responseErrorOf, withRetryAfter } from "../model/rest-call.ts";
 import type { RequestSettings } from "../model/settings.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
 import type { WebhookCredentials } from "../model/webhook-credentials.ts";
+import { replyAsJson } from "../offload/codec.ts";
 import type { Resource } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
 
@@ -120,7 +121,7 @@ export async function callWebhook(
       `0-length response with status code: ${response.status} and content type: ${type}`,
     );
   }
-  return text;
+  return replyAsJson(text);
 }
 
 const withSlash = (path = "/") => (path.startsWith("/") ? path : `/${path}`);

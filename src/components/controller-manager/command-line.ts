@@ -88,7 +88,9 @@ export async function controllerManagerFromFlags(
   const options: ControllerOptions = {
     transport,
     ...(o["use-service-account-credentials"] && { transportAs }),
-    controllers: o.controllers,
+    controllers: gates.has("TokenControllerAlwaysRuns")
+      ? [...o.controllers, "serviceaccount-token-controller"]
+      : o.controllers,
     rootCaPem: rootCaPem || config.ca,
     tokenKeyPem,
     deleteHostPath: removeTree,

@@ -114,7 +114,7 @@ test("a volume is attached to its pod's node, and moves only after the kubelet h
   await c.end("a");
   await c.run("b", "two");
   await until("the reason why it waits", () =>
-    c.events().some((m) => m?.startsWith('Multi-Attach error for volume "pv"')),
+    c.events().some((m) => m?.startsWith('Waiting for detach for volume "pv"')),
   );
   expect(await c.on()).toEqual(["one"]);
   await c.status("one", { volumesInUse: [] });
@@ -170,7 +170,7 @@ test("two PVs with one handle are one volume", async () => {
   await c.pass();
   expect(await c.on()).toEqual(["one"]);
   expect(c.events()).toEqual([
-    'Multi-Attach error for volume "twin" Volume is already used by pod(s) a, c',
+    'Waiting for detach for volume "twin" Volume is already used by pod(s) a, c',
   ]);
   await c.end("a");
   await c.pass();

@@ -206,6 +206,7 @@ class AttachDetachController implements Controller {
     const desired = this.#desired.of(name);
     for (const attachment of desired.keys()) this.#managed.add(attachment);
     return reconcileNode({
+      gates: this.#ctx.gates,
       name,
       node,
       inUse: node ? (node.status?.volumesInUse ?? []) : this.#lastInUse.get(name),

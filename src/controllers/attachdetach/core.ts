@@ -1,6 +1,7 @@
 // Decides which CSI volumes to attach to a node and which to detach
 // (k8s.io/kubernetes/pkg/controller/volume/attachdetach). The driver's external attacher acts on
 // the VolumeAttachments.
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
@@ -46,6 +47,7 @@ export interface NodeInput {
   readonly now: number;
   /** Whether to detach from an unready node that has not reported the unmount. */
   readonly forceDetachOnTimeout: boolean;
+  readonly gates: FeatureGates;
 }
 
 export interface NodePlan {
@@ -74,9 +76,11 @@ const isMultiAttachAllowed = ({ spec }: core.PersistentVolume): boolean =>
   spec.accessModes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany");
 
 /** Pods of other namespaces are only counted, because their names are not the reader's to see. */
-function describeUsers(users: readonly core.Pod[], reader: core.Pod): string {
+function describeUsers(users: readonly core.Pod[], reader: core.Pod, saysWaiting: boolean): string {
   if (users.length === 0)
-    return "Volume is already exclusively attached to one node and can't be attached to another";
+    return saysWaiting
+      ? "Volume is already exclusively attached to one node, waiting on detach before it can be attached to another node"
+      : "Volume is already exclusively attached to one node and can't be attached to another";
   const names = users
     .filter(({ metadata }) => metadata.namespace === reader.metadata.namespace)
     .map(({ metadata }) => metadata.name);
@@ -161,8 +165,10 @@ class Planner {
     if (!users) this.#plan.attach.set(name, wanted);
     else
       for (const pod of pods) {
-        const cause = describeUsers(users, pod);
-        const message = `Multi-Attach error for volume "${volume.metadata.name}" ${cause}`;
+        const saysWaiting = this.#input.gates.has("WaitingForDetachEvent");
+        const cause = describeUsers(users, pod, saysWaiting);
+        const what = saysWaiting ? "Waiting for detach" : "Multi-Attach error";
+        const message = `${what} for volume "${volume.metadata.name}" ${cause}`;
         const state = `blocked ${name} ${pod.metadata.uid}`;
         if (!this.#input.since.has(state)) this.#plan.failures.push({ pod, message });
         this.#plan.since.set(state, this.#input.now);

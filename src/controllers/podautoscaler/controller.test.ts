@@ -181,6 +181,18 @@ test("an HPA without metrics reports the reason, and does not scale", async () =
   expect(status.currentMetrics).toEqual([{ type: "" }]);
 });
 
+test("the error for an Object metric names the object (kubernetes#139029)", async () => {
+  const object = {
+    describedObject: { apiVersion: "v1", kind: "Service", name: "web" },
+    metric: { name: "rps" },
+    target: { type: "Value" as const, value: "1" },
+  };
+  const { status } = await cluster(2, ["", ""], { metrics: [{ type: "Object", object }] });
+  expect(status.conditions?.find((c) => c.type === "ScalingActive")?.message).toContain(
+    "unable to get metric rps on Service default/web: ",
+  );
+});
+
 test("the metric that proposes the most replicas wins", async () => {
   const metrics: autoscaling.MetricSpec[] = [
     {

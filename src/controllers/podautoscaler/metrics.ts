@@ -84,16 +84,13 @@ const quantity = (thousandths: number, resource?: string): string =>
 type Spec = autoscaling.MetricSpec;
 
 /** Prefixes the message of a rejection with `what`. */
-async function wrapError<T>(what: string, work: Promise<T>, separator = ": "): Promise<T> {
+async function wrapError<T>(what: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (cause) {
-    throw new Error(
-      `${what}${separator}${cause instanceof Error ? cause.message : String(cause)}`,
-      {
-        cause,
-      },
-    );
+    throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, {
+      cause,
+    });
   }
 }
 
@@ -277,9 +274,8 @@ const metricTypes: Record<
     async measure(source, target, { type, object }) {
       const { metric, describedObject } = object!;
       const total = await wrapError(
-        `unable to get metric ${metric.name}: ${describedObject.kind} on ${target.namespace} ${describedObject.name}`,
+        `unable to get metric ${metric.name} on ${describedObject.kind} ${target.namespace}/${describedObject.name}`,
         source.getObjectMetric(target.namespace, describedObject, metric),
-        "/",
       );
       const wanted = valueOfType(object!.target);
       const { replicas, current } = computeValueMetric(total, wanted, target, "object");

@@ -2313,7 +2313,7 @@ export interface ServiceList {
   kind?: string;
   /** The list's resourceVersion and continue token. */
   metadata: metaV1.ListMeta;
-  /** The objects. */
+  /** List of services. */
   items: Service[];
 }
 

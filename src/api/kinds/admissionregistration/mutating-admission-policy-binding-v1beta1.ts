@@ -1,1 +1,6 @@
-export { mutatingAdmissionPolicyBinding as mutatingAdmissionPolicyBindingV1beta1 } from "./mutating-admission-policy-binding.ts";
+import { mutatingAdmissionPolicyBinding } from "./mutating-admission-policy-binding.ts";
+
+export const mutatingAdmissionPolicyBindingV1beta1: typeof mutatingAdmissionPolicyBinding = {
+  ...mutatingAdmissionPolicyBinding,
+  replaced: { deprecatedSince: "1.37", namesReplacement: true },
+};

@@ -1,1 +1,6 @@
-export { clusterTrustBundle as clusterTrustBundleV1beta1 } from "./cluster-trust-bundle.ts";
+import { clusterTrustBundle } from "./cluster-trust-bundle.ts";
+
+export const clusterTrustBundleV1beta1: typeof clusterTrustBundle = {
+  ...clusterTrustBundle,
+  replaced: { deprecatedSince: "1.37", namesReplacement: true },
+};

@@ -110,7 +110,9 @@ export interface Traits {
    * Set for a beta version that only --runtime-config turns on. Upstream removes it three versions
    * after `deprecatedSince`.
    */
-  readonly beta?: { readonly deprecatedSince: string; readonly namesReplacement?: true };
+  readonly beta?: Deprecation;
+  /** Set for a beta version that its feature gate turns on, once v1 has replaced it. */
+  readonly replaced?: Deprecation;
   /**
    * The Kubernetes version from which `storageVersion` no longer applies, and the stable version is
    * stored.
@@ -264,8 +266,13 @@ export function storageVersionOf(kind: Kind, version: KubernetesVersion): string
     : (stored.storageVersion ?? stored.version);
 }
 
-function deprecationWarning({ group, version, kind, beta }: Kind): string {
-  const { deprecatedSince, namesReplacement } = beta!;
+interface Deprecation {
+  readonly deprecatedSince: string;
+  readonly namesReplacement?: true;
+}
+
+function deprecationWarning({ group, version, kind, beta, replaced }: Kind): string {
+  const { deprecatedSince, namesReplacement } = (beta ?? replaced)!;
   const replacement = namesReplacement ? `; use ${group}/v1 ${kind}` : "";
   return `${group}/${version} ${kind} is deprecated in v${deprecatedSince}+, unavailable in v1.${minorOf(deprecatedSince) + 3}+${replacement}`;
 }
@@ -279,7 +286,9 @@ export function kindForVersion(version: KubernetesVersion, kind: Kind): Kind {
     since !== undefined && existsIn(version, { since });
   const changes: Partial<Kind> = {
     ...(hasReached(kind.statusSince) && { subresources: [...kind.subresources, "status"] }),
-    ...(hasReached(kind.beta?.deprecatedSince) && { deprecated: deprecationWarning(kind) }),
+    ...(hasReached((kind.beta ?? kind.replaced)?.deprecatedSince) && {
+      deprecated: deprecationWarning(kind),
+    }),
     ...(!existsIn(version, { since: kind.statusResetFieldsSince }) && {
       resetFields: { status: ["spec"] },
     }),

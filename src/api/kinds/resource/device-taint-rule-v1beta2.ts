@@ -1,1 +1,6 @@
-export { deviceTaintRule as deviceTaintRuleV1beta2 } from "./device-taint-rule.ts";
+import { deviceTaintRule } from "./device-taint-rule.ts";
+
+export const deviceTaintRuleV1beta2: typeof deviceTaintRule = {
+  ...deviceTaintRule,
+  unconditionalUpdate: true,
+};

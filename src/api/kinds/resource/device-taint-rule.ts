@@ -15,6 +15,7 @@ const MAX_CONDITIONS = 8;
 export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
   gate: "DRADeviceTaintRules",
   storageVersion: "v1beta2",
+  unconditionalUpdate: false,
   statusUpdatePreserves: "metadata",
   generation: ["spec"],
   defaults({ spec }) {

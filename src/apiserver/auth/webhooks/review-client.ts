@@ -11,6 +11,7 @@ import { HttpClient } from "../../../platform/http/client.ts";
 import { unlessAborted } from "../../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 import { ResponseError, responseErrorOf, withRetryAfter } from "../../model/rest-call.ts";
+import { replyAsJson } from "../../offload/codec.ts";
 
 /** The default request timeout, in milliseconds. */
 const TIMEOUT = 30_000;
@@ -57,7 +58,7 @@ export class ReviewClient {
    * @param schema the review's message
    */
   async review<S>(review: TypeMeta, schema: MessageSchema): Promise<S> {
-    const text = await this.send(JSON.stringify(review));
+    const text = await replyAsJson(await this.send(JSON.stringify(review)));
     const { status } = decodeKubernetesReply<{ status?: S }>(text, schema, review);
     return status ?? ({} as S);
   }

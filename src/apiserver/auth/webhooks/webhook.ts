@@ -47,6 +47,10 @@ export class AuthorizationWebhook {
     this.#options = options;
   }
 
+  get name(): string {
+    return this.#options.name;
+  }
+
   /**
    * Returns the decision synchronously if no webhook call is needed. Otherwise returns a promise
    * that never rejects.

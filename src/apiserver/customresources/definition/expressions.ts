@@ -6,7 +6,6 @@ import {
   type Schema,
   typeOfSchema,
   types,
-  withTypeAndObjectMeta,
 } from "../../../api/cel/mod.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
@@ -62,29 +61,6 @@ function costExceededMessage(what: string, cost: number, limit: number): string 
   const advice =
     "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared";
   return `${what} exceeds budget by factor of ${text} (${advice})`;
-}
-
-const MAX_NAME_LENGTH = 253;
-
-/** Bounds metadata.name by the length of a valid name, rather than by the request size. */
-function withBoundedNames(schema: Schema): Schema {
-  if (withTypeAndObjectMeta(schema) === schema) return schema;
-  const given = schema.properties?.metadata?.properties;
-  const text = (field: string, max: number): Schema => ({
-    type: "string",
-    maxLength: Math.min(given?.[field]?.maxLength ?? max, max),
-  });
-  const properties = {
-    name: text("name", MAX_NAME_LENGTH),
-    generateName: text("generateName", MAX_NAME_LENGTH - 1),
-  };
-  return {
-    ...schema,
-    properties: {
-      ...withTypeAndObjectMeta(schema).properties,
-      metadata: { type: "object", properties },
-    },
-  };
 }
 
 /** The CEL context of a schema node. */
@@ -157,11 +133,11 @@ export class CelSchemaContext {
     if (!this.#type) {
       const parentType = this.#parent?.hasRules ? this.#parent.type : undefined;
       const isResource = !this.#parent || this.#schema["x-kubernetes-embedded-resource"] === true;
-      const schema = this.#schema as Schema;
       const typeFromSchema = () =>
-        isResource && this.#gates.has("CELBoundedNames")
-          ? typeOfSchema(withBoundedNames(schema), false)
-          : typeOfSchema(schema, isResource);
+        typeOfSchema(this.#schema as Schema, {
+          isResource,
+          boundsNames: this.#gates.has("CELBoundedNames"),
+        });
       this.#type = { found: (parentType && this.#typeFromParent!(parentType)) ?? typeFromSchema() };
     }
     return this.#type.found;

@@ -6,7 +6,7 @@ import type {
 import { findField } from "../../../api/structural/field-path.ts";
 import { itemsOf } from "../../../api/structural/fields.ts";
 import { ErrorList, Errors } from "../../../api/validation/errors.ts";
-import { checkStructural } from "../schema/structural.ts";
+import { checkStructural, ONLY_NAMES_IN_METADATA } from "../schema/structural.ts";
 import { checkDefaults } from "./defaults.ts";
 import { CelSchemaContext } from "./expressions.ts";
 import { checkListTypes, type ListLeniency } from "./lists.ts";
@@ -17,6 +17,7 @@ export interface SchemaLeniency extends ListLeniency {
   readonly allowUnknownTypes: boolean;
   readonly allowNonStructural: boolean;
   readonly allowUnprunedDefaults: boolean;
+  readonly allowMetadataExample: boolean;
   readonly skipRuleCostLimit: boolean;
 }
 
@@ -131,6 +132,12 @@ function checkRoot(schema: JSONSchemaProps, errors: Errors, at: string): void {
     );
 }
 
+/** No part of being structural here, because a stored CRD that has one must keep its pruning. */
+export function hasMetadataExample({ properties }: JSONSchemaProps): boolean {
+  const { example, externalDocs } = properties?.metadata ?? {};
+  return example !== undefined || externalDocs !== undefined;
+}
+
 export function checkValidation(
   validation: CustomResourceValidation | undefined,
   errors: Errors,
@@ -151,6 +158,10 @@ export function checkValidation(
   if (structural && !reason) {
     const before = schemaErrors.list.length;
     checkStructural(schema, schemaErrors, path);
+    const checksExamples =
+      errors.gates.has("CRDExamplesPublished") && !lenient.allowMetadataExample;
+    if (checksExamples && hasMetadataExample(schema))
+      schemaErrors.forbidden(`${path}.properties[metadata]`, ONLY_NAMES_IN_METADATA);
     if (schemaErrors.list.length === before)
       checkDefaults(schema, schemaErrors, path, {
         allowsUnpruned: lenient.allowUnprunedDefaults,

@@ -25,6 +25,7 @@ import { hasUnprunedDefault } from "./defaults.ts";
 import { hasInvalidListKeys, hasNonAtomicSetItems } from "./lists.ts";
 import {
   checkValidation,
+  hasMetadataExample,
   hasUnknownType,
   isStructural,
   type SchemaLeniency,
@@ -48,6 +49,7 @@ const strict: Leniency = {
   allowUnknownTypes: false,
   allowNonStructural: false,
   allowUnprunedDefaults: false,
+  allowMetadataExample: false,
   skipRuleCostLimit: false,
   allowNonAtomicSets: false,
   allowInvalidListKeys: false,
@@ -128,6 +130,7 @@ function leniencyFor(
   return {
     allowUnknownTypes: some(hasUnknownType),
     allowNonStructural: schemas.some((schema) => !isStructural(schema)),
+    allowMetadataExample: schemas.some(hasMetadataExample),
     allowUnprunedDefaults: schemas.some(
       (schema) => isStructural(schema) && someSchema(schema, hasUnprunedDefault),
     ),

@@ -28,6 +28,7 @@ import {
 } from "./calico.ts";
 import { tableOf } from "./columns.ts";
 import type { SendReview } from "./conversion.ts";
+import { repairDefaulted } from "./metadata.ts";
 import { valueAt } from "./paths.ts";
 import { customScaleSubresource } from "./scale.ts";
 import { schemaOfVersion } from "./schema.ts";
@@ -116,7 +117,7 @@ function kindOf(
       shortNames,
       categories,
       storageVersion: spec.versions.find((v) => v.storage)?.name,
-      subresources: (["scale", "status"] as const).filter((name) => subresources[name]),
+      subresources: (["status", "scale"] as const).filter((name) => subresources[name]),
       schema: buildMessageSchema(
         `${group.split(".").reverse().join(".")}.${version.name}.${kind}`,
         schema,
@@ -133,7 +134,10 @@ function kindOf(
       ...(shared
         ? { collection: `${storageGroup}/${nameInCalicoGroup(storageGroup, plural)}` }
         : {}),
-      defaults: (object: KubeObject) => fillDefaults(object as unknown as Json, schema, true),
+      defaults(object: KubeObject) {
+        fillDefaults(object as unknown as Json, schema, true);
+        repairDefaulted(object as unknown as Json, schema);
+      },
       warnings: ({ metadata }, old) =>
         (metadata.finalizers ?? [])
           .filter(

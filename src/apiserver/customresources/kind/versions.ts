@@ -1,5 +1,6 @@
 // Converts stored custom resources, which may have another version or predate the schema, to a
 // served version.
+
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import type {
   CustomResourceDefinition,
@@ -17,6 +18,7 @@ import {
 import type { MutableObject } from "../../model/object.ts";
 import type { VersionConverter } from "../../registry/versions.ts";
 import { Converter, type SendReview } from "./conversion.ts";
+import { isSound, repairStored } from "./metadata.ts";
 import { schemaOfVersion } from "./schema.ts";
 
 /** @param sendReview without it, a conversion webhook is treated like the strategy None */
@@ -34,12 +36,14 @@ export function createVersionConverter(
   /** Prunes and defaults an object with its own version's current schema. */
   const normalize = (stored: KubeObject) => {
     const schema = schemas.get(stored.apiVersion ?? "");
-    if (schema && stored.metadata.generation && isNormalized(stored as unknown as Json, schema))
-      return stored;
+    const json = stored as unknown as Json;
+    const isCurrent = schema && stored.metadata.generation && isNormalized(json, schema);
+    if (isCurrent && isSound(json, schema)) return stored;
     const object = copy(stored) as KubeObject;
-    object.metadata.generation ??= 1;
     pruneToSchema(object, schema);
     fillDefaults(object as unknown as Json, schema);
+    repairStored(object as unknown as Json, schema);
+    object.metadata.generation ??= 1;
     return object;
   };
   const frozen = (object: KubeObject, stored: KubeObject) =>

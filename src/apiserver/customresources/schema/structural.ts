@@ -84,6 +84,9 @@ function checkLevel(schema: JSONSchemaProps, errors: ErrorList, at: string, leve
 }
 
 /** A schema must not redefine apiVersion, kind or metadata. */
+export const ONLY_NAMES_IN_METADATA =
+  "must not specify anything other than name and generateName, but metadata is implicitly specified";
+
 function checkResource(
   properties: Readonly<Record<string, JSONSchemaProps>>,
   errors: ErrorList,
@@ -111,10 +114,7 @@ function checkResource(
       value !== "",
   );
   if (level === "root" && (!onlyNames || hasOtherKeywords))
-    errors.forbidden(
-      path,
-      "must not specify anything other than name and generateName, but metadata is implicitly specified",
-    );
+    errors.forbidden(path, ONLY_NAMES_IN_METADATA);
 }
 
 function checkValues(

@@ -1,10 +1,10 @@
-// The wording of errors before 1.35, for changes that upstream made in many rules at once.
-// Validation writes the newer wording.
+// The wording of errors by version, for changes that upstream made in many rules at once.
+// Validation writes the wording of 1.35 and 1.36.
 import type { FeatureGates } from "../features/gates.ts";
 import type { FieldError } from "../status.ts";
 
 /** Replaces a part of the message, where the kind and the field match, as in "Pod spec.os.name". */
-type Rewording = readonly [field: RegExp, newer: string | RegExp, earlier: string];
+type Rewording = readonly [field: RegExp, written: string | RegExp, replacement: string];
 
 const ANY = /^/;
 
@@ -65,6 +65,24 @@ const fieldNames: readonly Rewording[] = [
   [/\.schema\.openAPIV3Schema$/, /^Required value$/, "$&: schemas are required"],
 ];
 
+const DEVICE_DRIVER = /\.(opaque\.driver|results\[\d+\]\.driver)$/;
+
+/** Declarative validation has no details for these, or other ones. */
+const declarative: readonly Rewording[] = [
+  [/^HorizontalPodAutoscaler spec\.maxReplicas$/, /^(Required value).*/, "$1"],
+  [
+    /^PriorityLevelConfiguration spec\.(exempt|limited|.*\.queuing)$/,
+    /^(Required value|Forbidden).*/,
+    "$1",
+  ],
+  [DEVICE_DRIVER, "63 bytes", "63 characters"],
+  [
+    DEVICE_DRIVER,
+    /a lowercase (RFC 1123 subdomain must consist of) lower case(.*)'example/,
+    "an $1$2'Example",
+  ],
+];
+
 const limits: readonly Rewording[] = [[ANY, /^Too (long|many).* 1 (byte|item)$/, "$&s"]];
 
 /**
@@ -73,7 +91,7 @@ const limits: readonly Rewording[] = [[ANY, /^Too (long|many).* 1 (byte|item)$/,
  */
 const RUNTIME_CLASS_TOLERATION = /^scheduling\.tolerations(?=\[\d+\]\.)/;
 
-export function withEarlierWording(
+export function withVersionWording(
   kind: string,
   errors: readonly FieldError[],
   gates: FeatureGates,
@@ -81,6 +99,7 @@ export function withEarlierWording(
   const rewordings = [
     ...(gates.has("LabelErrorsReworded") ? [] : labelErrors),
     ...(gates.has("ErrorsOmitFieldName") ? [] : fieldNames),
+    ...(gates.has("DeclarativeValidation") ? declarative : []),
     ...(gates.has("SingularLimits") ? [] : limits),
   ];
   if (rewordings.length === 0) return errors;
@@ -94,7 +113,7 @@ export function withEarlierWording(
       ...error,
       field,
       message: applying.reduce(
-        (text, [, newer, earlier]) => text.replace(newer, earlier),
+        (text, [, written, replacement]) => text.replace(written, replacement),
         error.message,
       ),
     };
