@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import http from "node:http";
 import http2 from "node:http2";
-import type net from "node:net";
+import net from "node:net";
 import tls from "node:tls";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
@@ -793,6 +793,43 @@ describe("endpoints", () => {
     expect(await isOpen()).toBe(false);
   });
 });
+
+test.each([
+  ["HEAD", "200"],
+  ["GET", "304"],
+  ["GET", "204"],
+])(
+  "an HTTP/2 backend may end its response to %s with %s, a length and empty DATA",
+  async (method, status) => {
+    const server = net.createServer((socket) => {
+      const frame = (type: number, flags: number, id: number, payload: number[] = []) =>
+        socket.write(Buffer.from([0, 0, payload.length, type, flags, 0, 0, 0, id, ...payload]));
+      // HPACK literals for :status and content-length, which have the indexes 8 and 28.
+      const head = [8, 3, ...Buffer.from(status), 15, 13, 1, ...Buffer.from("5")];
+      let received = Buffer.alloc(0);
+      let at = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".length;
+      frame(4, 0, 0);
+      socket
+        .on("error", () => {})
+        .on("data", (chunk: Buffer) => {
+          received = Buffer.concat([received, chunk]);
+          for (; at + 9 <= received.length; at += 9 + received.readUIntBE(at, 3)) {
+            if (received[at + 3] !== 1) continue;
+            frame(1, 4, received[at + 8]!, head);
+            frame(0, 1, received[at + 8]!);
+          }
+        });
+    });
+    const services = [service("a", { appProtocol: "kubernetes.io/h2c" })];
+    const { url, raw } = await open([await portOf(server)], { ...catchAllIngress, services });
+    const { head, body } = await overHttp2(url, { ":method": method, ":path": "/" });
+    expect([String(head[":status"]), body]).toEqual([status, ""]);
+    const request = `${method} / HTTP/1.1\r\nhost: a\r\n`;
+    const responses = await raw(`${request}\r\n${request}connection: close\r\n\r\n`);
+    const statusLine = `HTTP/1.1 ${status}`;
+    expect(responses.match(/^HTTP\/1.1 \d+/gm)).toEqual([statusLine, statusLine]);
+  },
+);
 
 test("a HEAD request with an invalid path gets 400 without a body over HTTP/2", async () => {
   const { url } = await open([echo()]);

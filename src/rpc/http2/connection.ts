@@ -160,6 +160,7 @@ export class Connection implements StreamOwner, FrameTarget {
       this.#inflow.streamSize,
     );
     stream.listener = listener;
+    stream.isHeadRequest = fields[fields.indexOf(":method") + 1] === "HEAD";
     this.#streams.add(stream);
     this.writeHeaders(stream, fields, end);
     if (!this.#streams.hasIdsLeft) {
@@ -384,8 +385,11 @@ export class Connection implements StreamOwner, FrameTarget {
         return this.onIgnored();
       }
       stream.gotHead = true;
-      // A 304 or a response to HEAD has a length but no body.
-      stream.bodyLeft = last ? -1 : length;
+      // These may have a length, but never content, however the stream ends (section 8.1.1).
+      const hasNoContent = stream.isHeadRequest || fields[1] === "204" || fields[1] === "304";
+      stream.bodyLeft = hasNoContent ? 0 : length;
+      if (last && stream.bodyLeft > 0)
+        return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "the response lacks its body");
     }
     if (last) this.#remoteEnd(stream);
     stream.listener?.headers(fields, last);

@@ -46,6 +46,8 @@ export class Stream {
   /** Nothing more is sent or received. */
   closed = false;
   gotHead = false;
+  /** On a client: whether its request has the method HEAD. */
+  isHeadRequest = false;
   /** The remaining bytes of the peer's body, by its content-length; negative if unknown. */
   bodyLeft = -1;
   /** Data to be sent; the first item starts at queueOffset. */
