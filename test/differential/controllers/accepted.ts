@@ -47,6 +47,11 @@ function namesDeletedClaim(side: Side, { ours, upstream }: Difference): boolean 
 
 const controllerDifferences: readonly Row<Pattern>[] = [
   {
+    difference:
+      "In 1.37, a `NoExecute` device taint evicts a pod that uses the device as an extended resource.",
+    reason: "Upstream fixed this after 1.37.0 (kubernetes#142289).",
+  },
+  {
     difference: "A DaemonSet's status is updated after every change of a node's labels or taints.",
     reason: "Upstream leaves it stale until a pod has to be created or deleted.",
   },

@@ -148,7 +148,9 @@ export function devices(dice: Dice, minor: number): Scenario {
     const source = dice.maybe(isShared ? 0.6 : 0, { resourceClaimName: "common" }) ?? {
       resourceClaimTemplateName: `template${dice.int(0, 1)}`,
     };
-    return dice.maybe(0.3, true)
+    // See accepted.ts.
+    const dependsOnPatch = minor === 37 && JSON.stringify([setup, taints]).includes("NoExecute");
+    return dice.maybe(dependsOnPatch ? 0 : 0.3, true)
       ? createPod(
           dice,
           name,
