@@ -50,6 +50,14 @@ describe("pods on one node", () => {
     return await node.waitForReady(name);
   }
 
+  test.concurrent("only a failed pull reports a missing Secret (kubernetes#138432)", async () => {
+    const spec = { imagePullSecrets: [{ name: "absent" }] };
+    await ready("public", { image: "example.com/public" }, spec);
+    await node.run("private", "", { image: "example.com/denied" }, spec);
+    await hasEvent("private", "Unable to retrieve some image pull secrets (absent)");
+    expect((await node.events("public")).join()).not.toContain("pull secrets");
+  });
+
   test.concurrent("init containers run in order, and a deleted pod leaves nothing behind", async () => {
     const initContainers = [named("side", { restartPolicy: "Always" }), named("init")];
     const { metadata } = await node.run("order", "", {}, { initContainers });

@@ -227,7 +227,8 @@ export class Kubelet implements Component {
       onRuntimeError: (text) => this.#setRuntimeError(text),
     });
     this.#pleg = pleg;
-    const resources = nodeResources(o, this.#machine, this.#thresholds);
+    const hasDecimalStorage = gates.has("DecimalEphemeralStorage");
+    const resources = nodeResources(o, this.#machine, this.#thresholds, hasDecimalStorage);
     const { allocatable: nodeAllocatable, maxPods } = resources;
     const cgroupDriver = await cgroupDriverOf(cri, o.cgroupDriver);
     await limitReservedCgroups(o, cgroupDriver);
@@ -289,6 +290,7 @@ export class Kubelet implements Component {
       port: () => this.#server?.port ?? 10250,
       declaredFeatures: declaredFeatures(gates, version.runtimeName === "kubun"),
       allocatable: nodeAllocatable,
+      hasDecimalStorage,
       pressureConditions: () => this.#housekeeping?.eviction.conditions ?? [],
       devices: () => this.#plugins.devices.resources(),
       volumesInUse: () => volumesInUse(o.rootDir),

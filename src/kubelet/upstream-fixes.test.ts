@@ -1,10 +1,12 @@
 // Bugs that Kubernetes has fixed in its kubelet. Other files have further cases beside their subject.
+
 import { expect, test } from "bun:test";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 import { expand } from "../pod/expand.ts";
 import { podSysctls } from "../pod/sysctls.ts";
 import { container, makePod, runtimePod, sandbox } from "../pod/testing.ts";
+import { capacity } from "./node/status.ts";
 import { parseResolvConf, podDns } from "./pod/dns.ts";
 import { ProbeManager } from "./probes/manager.ts";
 
@@ -80,4 +82,15 @@ test("only a pod with its own user namespace gets a default user.* sysctl (kuber
   const defaults = { "user.max_user_namespaces": "1" };
   expect(podSysctls(makePod().spec, defaults)).toEqual({});
   expect(podSysctls(makePod({ hostUsers: false }).spec, defaults)).toEqual(defaults);
+});
+
+test("a node's ephemeral storage is a decimal quantity from 1.37 (kubernetes#137652)", () => {
+  const input = {
+    machine: { cpus: 1, memory: 1, hugePages: {} } as never,
+    storage: 2 ** 30,
+    maxPods: 1,
+  };
+  const storageOf = (hasDecimalStorage: boolean) =>
+    capacity({ ...input, hasDecimalStorage })["ephemeral-storage"];
+  expect([storageOf(false), storageOf(true)]).toEqual(["1Gi", "1073741824"]);
 });

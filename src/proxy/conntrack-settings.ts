@@ -13,6 +13,9 @@ const ENTRIES_PER_BUCKET = 4;
  */
 const CLOSE_WAIT = 3_600_000;
 
+/** Bounds the memory of the table on a machine with many CPUs (kubernetes#137002). */
+const MAX_SCALED_ENTRIES = 1_048_576;
+
 const size = (help: string): Option<number | undefined> => ({
   ...integer("N", 0, help, [0, 2 ** 31 - 1]),
   fallback: undefined,
@@ -50,7 +53,8 @@ function maxEntries(
   cpus: number,
 ): number {
   if (perCore === 0 || (perCore === undefined && min === undefined)) return 0;
-  return Math.max((perCore ?? MAX_PER_CORE) * cpus, min ?? MIN_ENTRIES);
+  const scaled = Math.min((perCore ?? MAX_PER_CORE) * cpus, MAX_SCALED_ENTRIES);
+  return Math.max(scaled, min ?? MIN_ENTRIES);
 }
 
 /**

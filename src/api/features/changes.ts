@@ -155,6 +155,8 @@ export const versionChanges = {
     ProbePortNotFound: "The error for a probe's unknown port name says that it was not found.",
     ServiceLeavesEndpoints: "The API server does not delete the Endpoints of a deleted Service.",
     ReasonNamesAuthorizer: "The reason of an authorizer without an opinion begins with its name.",
+    PullSecretEventOnFailure: "A missing image pull Secret gets an event only if the pull fails.",
+    DecimalEphemeralStorage: "A Node's ephemeral-storage capacity is a decimal quantity.",
   },
   "1.38": {
     CELIncludes: "CEL has the function includes.",

@@ -288,6 +288,8 @@ test("lists take seats by object count, and writes by watcher count", () => {
   expect(work("list", "", 950, 0)).toEqual([10, 0]);
   expect(work("list", "limit=150", 950, 0)).toEqual([2, 0]);
   expect(work("watch", "sendInitialEvents=true", 950, 0)).toEqual([10, 0]);
+  for (const query of ["", "resourceVersion=0"])
+    expect(work("watch", query, 950, 0)).toEqual([10, 0]);
   expect(work("watch", "resourceVersion=7", 950, 0)).toEqual([1, 0]);
   expect(work("update", "", 950, 9)).toEqual([1, 0]);
   expect(work("update", "", 950, 45)).toEqual([5, 5]);

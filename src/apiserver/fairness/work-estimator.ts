@@ -20,6 +20,11 @@ export const oneSeat: WorkEstimate = { seats: 1, additionalLatency: 0 };
 
 const writes = new Set(["create", "update", "patch", "delete"]);
 
+/** A watch without a resourceVersion begins with every object too (kubernetes#134601). */
+const sendsInitialEvents = (query: URLSearchParams): boolean =>
+  decodeParameters(query, ["sendInitialEvents"]).sendInitialEvents === true ||
+  ["", "0"].includes(query.get("resourceVersion") ?? "");
+
 /**
  * @param objects the resource's object count
  * @param watches the number of watchers that a change notifies
@@ -30,10 +35,7 @@ export function estimateWork(
   objects: number,
   watches: number,
 ): WorkEstimate {
-  if (
-    verb === "list" ||
-    (verb === "watch" && decodeParameters(query, ["sendInitialEvents"]).sendInitialEvents)
-  ) {
+  if (verb === "list" || (verb === "watch" && sendsInitialEvents(query))) {
     // An invalid limit is rejected later, after authorization.
     const limit = Number(query.get("limit") ?? 0);
     return {

@@ -58,6 +58,7 @@ test.each([
   ["conntrack-max-per-core=0 conntrack-min=500000", {}],
   ["conntrack-max-per-core=1000", { max: "131072" }],
   ["conntrack-max-per-core=100000", { max: "800000", buckets: "200000" }],
+  ["conntrack-max-per-core=200000", { max: "1048576", buckets: "262144" }],
   ["conntrack-min=1", { max: "262144" }],
 ])("with '%s' and 8 CPUs, the conntrack sizes are %p", async (line, sizes) => {
   const settings = withDefaults(conntrackOptions, await optionsOf(...(line.match(/\S+/g) ?? [])));

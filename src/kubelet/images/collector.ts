@@ -3,6 +3,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { KEEP_IMAGE_ANNOTATION, withDefaultTag } from "../../api/rules/image-reference.ts";
+import { formatBytes } from "../../platform/byte-size.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { imageNameError } from "../../pod/image-name.ts";
@@ -128,7 +129,7 @@ export class ImageCollector {
     const candidates = await this.#findCandidates(now);
     const expired = candidates.filter(({ lastUsed }) => maxAge > 0 && now - lastUsed > maxAge);
     const byAge = await this.#remove(expired, Number.POSITIVE_INFINITY, "age");
-    const bytes = await this.#bytesToFree();
+    const { bytes, usage } = await this.#excess();
     const others = candidates.filter((each) => !expired.includes(each));
     const { freed, errors } = await this.#remove(
       deletionOrder(others, now, minAge),
@@ -141,7 +142,7 @@ export class ImageCollector {
         `wanted to free ${bytes} bytes, but freed ${freed} bytes space with errors in image deletion: ${errors.join(", ")}`,
       );
     if (freed >= bytes) return;
-    const message = `Failed to garbage collect required amount of images. Attempted to free ${bytes} bytes, but only found ${freed} bytes eligible to free.`;
+    const message = `Insufficient free disk space on the node's image filesystem (${usage}). Failed to free sufficient space by deleting unused images (freed ${freed} bytes). Investigate disk usage, as it could be used by active images, logs, volumes, or other data.`;
     warn?.("FreeDiskSpaceFailed", message);
     throw new NotEnoughImages(message);
   }
@@ -153,7 +154,7 @@ export class ImageCollector {
   async makeRoom(isFull: boolean): Promise<boolean> {
     if (this.#settings.imageGCHighThresholdPercent === 100) return false;
     try {
-      const bytes = isFull ? Number.POSITIVE_INFINITY : await this.#bytesToFree();
+      const bytes = isFull ? Number.POSITIVE_INFINITY : (await this.#excess()).bytes;
       if (bytes === 0) return false;
       const { count, errors } = await this.#freeSpace(bytes);
       for (const err of errors) this.#log.warn("Image garbage collection failed", { err });
@@ -180,17 +181,20 @@ export class ImageCollector {
   }
 
   /** Resolves with 0 unless an image file system is above the high threshold. */
-  async #bytesToFree(): Promise<number> {
+  async #excess(): Promise<{ bytes: number; usage: string }> {
     const { imageGCHighThresholdPercent: high, imageGCLowThresholdPercent: low } = this.#settings;
-    if (high === 100) return 0;
+    let largest = { bytes: 0, usage: "" };
+    if (high === 100) return largest;
     this.#fileSystems ??= (await this.#cri.image.imageFsInfo({})).imageFilesystems;
-    const excesses = this.#fileSystems.map(({ fsId }) => {
-      if (!fsId?.mountpoint) return 0;
+    for (const { fsId } of this.#fileSystems) {
+      if (!fsId?.mountpoint) continue;
       const { total, available } = fileSystemCapacity(fsId.mountpoint);
-      const isHigh = total > 0 && 100 - Math.floor((100 * available) / total) >= high;
-      return isHigh ? Math.floor((total * (100 - low)) / 100) - available : 0;
-    });
-    return Math.max(0, ...excesses);
+      const percent = 100 - Math.floor((100 * available) / total);
+      const bytes = Math.floor((total * (100 - low)) / 100) - available;
+      if (percent >= high && bytes > largest.bytes)
+        largest = { bytes, usage: `${percent}% of ${formatBytes(total)} used` };
+    }
+    return largest;
   }
 
   /** Deletes images until `bytes` are free. One that cannot be deleted is passed over. */

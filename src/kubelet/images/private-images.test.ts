@@ -334,6 +334,9 @@ test("a collection spares image volumes, passes over a busy image, and reports i
   await expect(collector.collect()).rejects.toThrow("with errors in image deletion: busy");
   expect([...runtime.images]).toEqual(["sha256:reg.test/busy:1", "sha256:reg.test/volume:1"]);
   runtime.images.delete("sha256:reg.test/busy:1");
+  // kubernetes#132578
+  await expect(collector.collect()).rejects.toThrow(/filesystem \(\d+% of [\d.]+ \w+ used\)/);
+  events.length = 0;
   collector.start();
   await until("an Event", () => {
     clock.advance(300_000);

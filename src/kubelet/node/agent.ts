@@ -52,6 +52,7 @@ export interface NodeAgentOptions {
   port(): number;
   declaredFeatures?: readonly string[];
   allocatable: Record<string, string>;
+  hasDecimalStorage?: boolean;
   /** Resources of device plugins. */
   devices(): { capacity: Record<string, string>; allocatable: Record<string, string> };
   /** The active pressure conditions. */
@@ -249,6 +250,7 @@ export class NodeAgent {
       devices: this.#o.devices().capacity,
       port: this.#o.port(),
       storage: fileSystemCapacity(this.#o.rootDir).total,
+      hasDecimalStorage: this.#o.hasDecimalStorage,
       runtimeVersion: this.#runtime.version,
       declaredFeatures: this.#o.declaredFeatures,
       runtimeHandlers: this.#runtime.handlers,

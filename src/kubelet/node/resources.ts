@@ -40,6 +40,7 @@ export function nodeResources(
   settings: ResourceSettings,
   machine: Machine,
   thresholds: readonly Threshold[],
+  hasDecimalStorage = false,
 ): NodeResources {
   const reserved = reservations(
     [settings.systemReserved, settings.kubeReserved],
@@ -49,7 +50,8 @@ export function nodeResources(
     settings.maxPods,
     settings.podsPerCore * machine.cpus || settings.maxPods,
   );
-  const whole = capacity({ machine, storage: fileSystemCapacity(settings.rootDir).total, maxPods });
+  const storage = fileSystemCapacity(settings.rootDir).total;
+  const whole = capacity({ machine, storage, maxPods, hasDecimalStorage });
   const unreserved = unreservedCapacity(whole, reserved);
   const memoryForPods = toBytes(unreserved.memory!);
   const isEnforced = settings.enforceNodeAllocatable.includes("pods");

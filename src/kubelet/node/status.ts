@@ -25,6 +25,7 @@ export interface NodeInput {
   port: number;
   /** Bytes of the root directory's file system. */
   storage: number;
+  hasDecimalStorage?: boolean;
   runtimeVersion: string;
   runtimeHandlers: coreV1.NodeRuntimeHandler[];
   features?: coreV1.NodeFeatures | undefined;
@@ -42,11 +43,13 @@ export interface NodeInput {
 const Ki = (bytes: number): string => fromValue(Math.floor(bytes / 1024) * 1024, "BinarySI");
 
 export function capacity(
-  input: Pick<NodeInput, "machine" | "storage" | "maxPods">,
+  input: Pick<NodeInput, "machine" | "storage" | "maxPods" | "hasDecimalStorage">,
 ): Record<string, string> {
   return {
     cpu: String(input.machine.cpus),
-    "ephemeral-storage": Ki(input.storage),
+    "ephemeral-storage": input.hasDecimalStorage
+      ? fromValue(input.storage, "DecimalSI")
+      : Ki(input.storage),
     ...Object.fromEntries(
       Object.entries(input.machine.hugePages).map(([name, bytes]) => [
         name,

@@ -185,15 +185,34 @@ export async function ensureImage(
   sandbox: SandboxConfig,
   signal: AbortSignal,
 ): Promise<ResolvedImage> {
-  return ctx.images.ensure({
+  const missing: string[] = [];
+  const reportsOnFailure = ctx.node.gates.has("PullSecretEventOnFailure");
+  const reportMissing = (): void => {
+    if (missing.length === 0) return;
+    recorder(ctx, pod)(
+      "Warning",
+      "FailedToRetrieveImagePullSecret",
+      `Unable to retrieve some image pull secrets (${missing.join(", ")}); attempting to pull the image may not succeed.`,
+    );
+  };
+  const ensuring = ctx.images.ensure({
     pod,
     container,
     sandbox,
     runtimeHandler: await runtimeHandler(ctx, pod),
-    credentials: () => pullSecrets(ctx, pod),
+    async credentials() {
+      const configs = await pullSecrets(ctx, pod, missing);
+      if (!reportsOnFailure) reportMissing();
+      return configs;
+    },
     record: recorder(ctx, pod, container),
     gates: ctx.node.gates,
     signal,
+  });
+  return ensuring.catch((error: unknown) => {
+    if (reportsOnFailure && error instanceof WaitError && error.reason === "ErrImagePull")
+      reportMissing();
+    throw error;
   });
 }
 
@@ -220,9 +239,13 @@ async function mountedImages(ctx: PodContext, { pod, container, sandbox, signal 
   return new Map(found);
 }
 
-async function pullSecrets(ctx: PodContext, pod: coreV1.Pod): Promise<DockerConfig[]> {
+/** @param missing gets the names of the Secrets that cannot be read */
+async function pullSecrets(
+  ctx: PodContext,
+  pod: coreV1.Pod,
+  missing: string[],
+): Promise<DockerConfig[]> {
   const configs: DockerConfig[] = [];
-  const missing: string[] = [];
   for (const { name } of pod.spec.imagePullSecrets ?? []) {
     if (!name) continue;
     try {
@@ -231,13 +254,6 @@ async function pullSecrets(ctx: PodContext, pod: coreV1.Pod): Promise<DockerConf
     } catch {
       missing.push(name);
     }
-  }
-  if (missing.length > 0) {
-    recorder(ctx, pod)(
-      "Warning",
-      "FailedToRetrieveImagePullSecret",
-      `Unable to retrieve some image pull secrets (${missing.join(", ")}); attempting to pull the image may not succeed.`,
-    );
   }
   return configs;
 }

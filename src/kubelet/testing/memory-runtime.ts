@@ -253,6 +253,7 @@ class MemoryRuntime {
     pullImage: async ({ image }) => {
       this.#record(`pull ${image!.image}`);
       await this.#held.get(`pull ${image!.image}`);
+      if (image!.image.includes("/denied")) throw new Error("pull access denied");
       this.#images.add(image!.image);
       return { imageRef: image!.image };
     },

@@ -3,7 +3,17 @@
 // name links through `..data`.
 
 import { closeSync, fchmodSync, fchownSync, openSync, writeFileSync } from "node:fs";
-import { chown, lstat, readdir, readFile, readlink, rename, rm, symlink } from "node:fs/promises";
+import {
+  chown,
+  lchown,
+  lstat,
+  readdir,
+  readFile,
+  readlink,
+  rename,
+  rm,
+  symlink,
+} from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { PathHandle } from "../../platform/linux/secure-join.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
@@ -94,7 +104,12 @@ async function syncVisibleLinks(dir: string, payload: Payload): Promise<boolean>
     (p) => p.isSymbolicLink() && p.name !== DATA_LINK && !topLevelNames.has(p.name),
   );
   await Promise.all([
-    ...missing.map((t) => symlink(join(DATA_LINK, t), join(dir, t))),
+    ...missing.map(async (t) => {
+      await symlink(join(DATA_LINK, t), join(dir, t));
+      // With fs.protected_symlinks, a user cannot follow root's link here (kubernetes#137332).
+      const uid = payload.get(t)?.uid;
+      if (uid !== undefined) await lchown(join(dir, t), uid, -1);
+    }),
     ...stale.map((p) => rm(join(dir, p.name), { force: true })),
   ]);
   return missing.length + stale.length > 0;

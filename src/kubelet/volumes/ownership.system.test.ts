@@ -18,6 +18,15 @@ import { setVolumeOwnership } from "./ownership.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-ownership-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
+test.skipIf(lacks("root"))("a file's owner also owns its link (kubernetes#137332)", async () => {
+  const volume = mkdtempSync(join(dir, "token-"));
+  await writeAtomically(
+    volume,
+    new Map([["token", { data: Buffer.from("a"), mode: 0o600, uid: 7 }]]),
+  );
+  expect(lstatSync(join(volume, "token")).uid).toBe(7);
+});
+
 test.skipIf(lacks("root"))("fsGroup is applied recursively without following links", async () => {
   const volume = join(dir, "volume");
   mkdirSync(join(volume, "data"), { recursive: true });
