@@ -266,7 +266,7 @@ export class KubeProxy implements Component, ProxyStatus {
 
   #announce(hasNode: boolean): void {
     const { nodeName, nodeportAddresses } = this.#options;
-    const node = { kind: "Node", name: nodeName, uid: nodeName };
+    const node = { apiVersion: "v1", kind: "Node", name: nodeName, uid: nodeName };
     this.#events.event(node, "Normal", "Starting", "", { action: "StartKubeProxy" });
     // The kubelet may still be registering it, but a wrong name breaks every Local traffic policy.
     if (!hasNode) this.#log.info("The Node does not exist yet", { node: nodeName });

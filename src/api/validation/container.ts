@@ -209,7 +209,7 @@ function validateResizePolicy(
       errors.invalid(
         field,
         restartPolicy ?? "",
-        "must be 'NotRequired' when `restartPolicy` is 'Never'",
+        `must be 'NotRequired' when ${errors.gates.has("InitContainerResize") ? "pod " : ""}\`restartPolicy\` is 'Never'`,
       );
   });
 }

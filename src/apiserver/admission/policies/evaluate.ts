@@ -16,6 +16,9 @@ import { buildAdmissionRequest } from "../model/review.ts";
 import { matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, withBindings } from "./bound.ts";
 import { type Policy, withPolicyVariables } from "./policy.ts";
 
+/** Bounds the size of an audit event (kubernetes#140001). */
+const MAX_AUDITED_FAILURES = 50;
+
 const MAX_MESSAGE_LENGTH = 5 * 1024;
 
 const MAX_ANNOTATION_LENGTH = 10 * 1024;
@@ -69,7 +72,7 @@ export async function evaluate(
   if (audited.length > 0)
     request.context.audit?.annotate(
       "validation.policy.admission.k8s.io/validation_failure",
-      JSON.stringify(audited),
+      JSON.stringify(audited.slice(0, MAX_AUDITED_FAILURES)),
     );
   if (denied[0]) throw denied[0];
 }
