@@ -175,10 +175,14 @@ export class PodControl<T extends KubeObject> {
       byController.name,
       byController.orphanKey(owner.metadata.namespace),
     );
-    const children = [
-      ...this.pods.lister.byIndex(byController.name, byController.ownerKey(owner)),
-      ...(adoptsFinished ? orphans : orphans.filter(isActive)),
-    ];
+    // A pod's events reach its owner by kind and name, so the UID alone does not make it a child.
+    const controlled = this.pods.lister
+      .byIndex(byController.name, byController.ownerKey(owner))
+      .filter((pod) => {
+        const reference = controllerOf(pod);
+        return reference?.kind === ownerCollection.kind && reference.name === owner.metadata.name;
+      });
+    const children = [...controlled, ...(adoptsFinished ? orphans : orphans.filter(isActive))];
     const matches = matcher(owner);
     const isMatch = (labels: coreV1.Pod["metadata"]["labels"], pod: coreV1.Pod): boolean =>
       matches(labels) && filter(pod);

@@ -6,6 +6,7 @@ import { pods, replicaSets, resource } from "../../client/resources.ts";
 import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
+import { controllerReference } from "../framework/controller-ref-manager.ts";
 
 const labels = { app: "web" };
 const template = (image: string): coreV1.PodTemplateSpec => ({
@@ -13,21 +14,43 @@ const template = (image: string): coreV1.PodTemplateSpec => ({
   spec: { containers: [{ name: "c", image }] },
 });
 
+async function startController(api: MemoryApi): Promise<AsyncDisposable> {
+  const manager = new CheckedManager({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: api,
+    controllers: ["replicaset-controller"],
+    log: { info() {}, warn() {}, error() {} },
+  });
+  await manager.start();
+  return { [Symbol.asyncDispose]: () => manager.stop() };
+}
+
+// kubernetes#134654
+test.each([{ name: "other" }, { kind: "StatefulSet" }])(
+  "a pod with its owner's UID and %j is not a replica",
+  async (wrong) => {
+    const api = new MemoryApi();
+    const set = await resource(api, replicaSets, "default").create({
+      metadata: { name: "web" },
+      spec: { replicas: 1, selector: { matchLabels: labels }, template: template("v1") },
+    });
+    const ownerReferences = [{ ...controllerReference(replicaSets, set), ...wrong }];
+    const inNamespace = resource(api, pods, "default");
+    await inNamespace.create({
+      metadata: { name: "stray", labels, ownerReferences },
+      spec: template("v1").spec!,
+    });
+    await using _manager = await startController(api);
+    await until("a pod of its own", async () => (await inNamespace.list()).items.length === 2);
+  },
+);
+
 test.each([
   ["resumes after scaling", "v1", 8],
   ["begins at one pod after the template has changed", "v2", 1],
 ])("slow start %s", async (_, image, firstBatch) => {
   const api = new MemoryApi();
-  const log = { info() {}, warn() {}, error() {} };
-  const manager = new CheckedManager({
-    kubernetesVersion: DEFAULT_VERSION,
-    transport: api,
-    controllers: ["replicaset-controller"],
-    log,
-  });
-  await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(() => manager.stop());
-  await manager.start();
+  await using _manager = await startController(api);
   const sets = resource(api, replicaSets, "default");
   await sets.create({
     metadata: { name: "web" },
