@@ -54,15 +54,16 @@ const metricDifferences: readonly Row<RegExp>[] = [
     reason: "It reads from one cache of all objects, which one watch feeds.",
   },
   {
-    accepts: [prefixes("rest_client_ apiserver_selfrequest_", "kube-apiserver")],
-    difference: "The API server has no `rest_client_*` and no `apiserver_selfrequest_total`.",
+    accepts: [prefixes("rest_client_ informer_ apiserver_selfrequest_", "kube-apiserver")],
+    difference:
+      "The API server has no `rest_client_*`, `informer_*` or `apiserver_selfrequest_total`.",
     reason: "Its own controllers call it in the process.",
   },
   {
     accepts: [
       prefixes(
         "aggregator_discovery_ apiextensions_ apiserver_admission_step_admission_duration_seconds_summary apiserver_clusterip_repair_ apiserver_nodeport_repair_ " +
-          "apiserver_flowcontrol_read_vs_write_ apiserver_kube_aggregator_x509_ apiserver_webhooks_x509_ apiserver_validation_declarative_ " +
+          "apiserver_flowcontrol_read_vs_write_ apiserver_kube_aggregator_x509_ apiserver_webhooks_x509_ apiserver_validation_(declarative|duplicate)_ " +
           "apiserver_request_(aborts|body|filter|post_timeout|timestamp)_ field_validation_ kube_apiserver_ pod_security_ serviceaccount_",
         "kube-apiserver",
       ),
