@@ -213,7 +213,7 @@ test.each(boundaries.map((value) => [String(value), value]))(
       [scheduled, { path: ["spec", "terminationGracePeriodSeconds"], value }],
       null,
     );
-    expect(isStored).toBe(!isLong(value));
+    expect(isStored).toBe(!isLong(value) || value === MAX_INT64);
     for (const query of [`limit=${value}`, `timeoutSeconds=${value}`]) {
       const request = {
         method: "GET",
