@@ -11,9 +11,9 @@ import {
   volumeAttachments,
 } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { eventually, until } from "../testing/until.ts";
-import { ControllerManager } from "./mod.ts";
 
 const DRIVER = "disk.example.com";
 const PLUGIN = `kubernetes.io/csi:${DRIVER}`;
@@ -21,13 +21,12 @@ const PLUGIN = `kubernetes.io/csi:${DRIVER}`;
 test("the storage metrics follow a volume from its claim to its deletion", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
-  const manager = new ControllerManager({
+  await using manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     clock,
     controllers: ["persistentvolume-binder", "attachdetach"],
   });
-  await using _ = { [Symbol.asyncDispose]: () => manager.stop() };
   await manager.start();
   const lines = (): string[] => manager.metrics.text().split("\n");
   const shows = (line: string): Promise<unknown> =>

@@ -148,6 +148,10 @@ export class CheckedManager implements AsyncDisposable {
     this.#isRunning = true;
   }
 
+  get metrics(): ControllerManager["metrics"] {
+    return this.#run.manager.metrics;
+  }
+
   notReady(): string | undefined {
     return this.#run.manager.notReady();
   }
