@@ -45,7 +45,7 @@ async function enlarged(path: string, fsType: string) {
 
 // Growing a mounted ext4 needs CAP_SYS_RESOURCE, which root lacks in some sandboxes.
 test.skipIf(lacks("root", "losetup", "mkfs.xfs", "xfs_growfs"))(
-  "the file system of a local device grows with its PV",
+  "the file system of a local device grows with its PV, once the device has",
   async () => {
     await using cleanUp = new AsyncDisposableStack();
     const dir = mkdtempSync(join(tmpdir(), "device-"));
@@ -60,12 +60,14 @@ test.skipIf(lacks("root", "losetup", "mkfs.xfs", "xfs_growfs"))(
     await localDevice.setUp({ path: device, fsType: "xfs" }, target);
 
     truncateSync(disk, 640 * MIB);
+    await expect(expandLocalVolume(target, device)).rejects.toThrow("enlarge it to 640Mi");
+    expect((await status()).capacity).toEqual({ storage: "320Mi" });
     await run(["losetup", "--set-capacity", device]);
     await expandLocalVolume(target, device);
     const { blocks, bsize } = statfsSync(target.path);
     expect(blocks * bsize).toBeGreaterThan(500 * MIB);
     expect(await status()).toEqual({ capacity: { storage: "640Mi" }, conditions: [] });
-    expect(reasons).toEqual(["FileSystemResizeSuccessful"]);
+    expect(reasons).toEqual(["VolumeResizeFailed", "FileSystemResizeSuccessful"]);
   },
 );
 
@@ -77,6 +79,12 @@ test("a file system that cannot grow keeps its PVC's capacity, which says why", 
     conditions: [{ type: "NodeResizeError" }],
   });
   expect(reasons).toEqual(["VolumeResizeFailed"]);
+});
+
+test("a read-only mount does not grow, and an Event says so", async () => {
+  const { target, reasons } = await enlarged("/mount", "xfs");
+  await expandLocalVolume({ ...target, readOnly: true }, "/dev/disk");
+  expect(reasons).toEqual(["FileSystemResizeFailed"]);
 });
 
 test("a local directory gets its PV's capacity, unless kubun's provisioner made it", async () => {

@@ -1,7 +1,10 @@
 // Expands a local PersistentVolume after someone has enlarged its disk and raised its capacity.
+import { statfs } from "node:fs/promises";
+import { compareQuantity } from "../../api/quantity.ts";
 import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { errorMessage } from "../../platform/errors.ts";
+import { run } from "../../platform/process.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { expandIfNeeded } from "./expansion.ts";
 import { runOrThrow } from "./mount-program.ts";
@@ -20,6 +23,23 @@ function growCommand(type: string, device: string, mount: string): string[] {
   throw new Error(`a file system of type ${type} cannot grow while it is mounted`);
 }
 
+/** The commands succeed on a device that has not grown, too. */
+async function growFileSystem(
+  type: string,
+  device: string,
+  mount: string,
+  size: string,
+): Promise<void> {
+  const command = growCommand(type, device, mount);
+  const before = await statfs(mount);
+  await runOrThrow(command);
+  if ((await statfs(mount)).blocks > before.blocks) return;
+  // It may have grown before the kubelet's restart.
+  const bytes = (await run(["blockdev", "--getsize64", device])).stdout.trim();
+  if (compareQuantity(bytes || "0", size) < 0)
+    throw new Error(`${device} has only ${bytes} bytes; enlarge it to ${size}`);
+}
+
 /**
  * Grows the file system if the PV is larger than the PVC's status shows, and updates that status.
  * @param device undefined for a directory or a raw block volume, which have nothing to grow
@@ -29,15 +49,13 @@ export async function expandLocalVolume(
   device: string | undefined,
 ): Promise<void> {
   const { pod, host, path, readOnly = false } = target;
-  // Upstream's kubelet does not try either.
-  if (readOnly) return;
   await expandIfNeeded(target, {
     state: {},
     readOnly,
-    async grow({ metadata, spec }) {
+    async grow({ metadata, spec }, size) {
       if (device === undefined) return;
       try {
-        await runOrThrow(growCommand(spec.local!.fsType || "ext4", device, path));
+        await growFileSystem(spec.local!.fsType || "ext4", device, path, size);
       } catch (error) {
         const why = errorMessage(error);
         const message = `NodeExpandVolume.NodeExpandVolume failed for volume ${JSON.stringify(metadata.name)} : ${why}`;

@@ -297,7 +297,10 @@ export class VolumeManager {
         ? join(volumeDir(), plugin.mountSubdirectory ?? "")
         : (this.#options.paths?.toPerNodePath(specPath) ?? specPath);
     const isProjected = plugin.isProjected ?? false;
-    const qualifiedName = pluginName(plugin, volume.csi?.driver);
+    // Upstream has one plugin for local directories and devices.
+    const qualifiedName = pv?.spec.local
+      ? "kubernetes.io/local-volume"
+      : pluginName(plugin, volume.csi?.driver);
     this.#operations.get(pod.metadata.uid!)?.desired.set(name, qualifiedName);
     const target = {
       pod,
