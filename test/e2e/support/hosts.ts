@@ -168,6 +168,11 @@ export class TestNetwork implements AsyncDisposable {
     return new TestNetwork(await hold(["unshare", "--net", "sh", "-ec", setup]));
   }
 
+  /** The file of the network's own namespace. */
+  get netns(): string {
+    return `/proc/${this.#router.pid}/ns/net`;
+  }
+
   /**
    * Runs a shell command in the network's own namespace, where each host's link is named like the
    * host.
