@@ -24,8 +24,7 @@ function adviceForRealPods(): string {
 async function startRealNode(): Promise<TemporaryCluster | undefined> {
   try {
     // A sandbox may have no cgroups, and the example does not need its memory limit.
-    const forSandboxes = ["--allow-unenforced-limits", "--allow-unenforced-policies"];
-    return await startCluster(["--nodes=1", ...forSandboxes], signal);
+    return await startCluster(["--nodes=1", "--allow-unenforced-limits"], signal);
   } catch (error) {
     signal.throwIfAborted();
     console.log("No container runs: the node is simulated, because a real one did not start.\n");
