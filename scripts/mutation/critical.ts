@@ -326,11 +326,14 @@ export const areas: Readonly<Record<string, Area>> = {
   firewall: {
     files: [
       "src/cluster/node/guard-state.ts",
-      "src/network/guard/links.ts",
       "src/network/guard/nftables.ts",
-      "src/network/guard/rules.ts",
+      "src/network/model/fuse.ts",
+      "src/network/model/links.ts",
+      "src/network/model/model.ts",
+      "src/network/model/openings.ts",
+      "src/network/model/rules.ts",
     ],
-    tests: ["src/cluster/node/guard-state", "src/network/guard/"],
+    tests: ["src/cluster/node/guard-state", "src/network/guard/nftables", "src/network/model/"],
   },
   access: {
     files: [

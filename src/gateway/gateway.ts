@@ -55,6 +55,8 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
   isAddon?: boolean;
   /** Where kube-proxy's userspace mode on this machine records its clients. */
   clientRecordDir?: string;
+  /** Called after each sync, with the sockets of `ingressAddress`. */
+  onHostPorts?(sockets: HostPorts["sockets"]): void;
   /** Signs the certificates of names below localhost that have no Secret. */
   localhostCa?: KeyPair;
   /** Default: the network of this process. */
@@ -77,6 +79,7 @@ export class Gateway implements Component {
   readonly #servicePorts: ServicePorts;
   readonly #publisher: Publisher;
   readonly #leadership: Leadership;
+  readonly #onHostPorts: GatewayOptions["onHostPorts"];
   readonly #isAddon: boolean;
   /** Two workers, so that routes change at once even while status updates are slow. */
   readonly #queue = new WorkQueue(
@@ -100,6 +103,7 @@ export class Gateway implements Component {
     clientRecordDir,
     localhostCa,
     backendNetwork,
+    onHostPorts,
     ...given
   }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
@@ -118,6 +122,7 @@ export class Gateway implements Component {
           this.#leadership.update(this.#caches.slicesOf(service));
       },
     });
+    this.#onHostPorts = onHostPorts;
     this.#isAddon = isAddon;
     const identity = isAddon ? nodeName : `${nodeName}_${randomUUID()}`;
     this.#leadership = new Leadership(transport, identity, () => this.#queue.add("serve"));
@@ -257,6 +262,7 @@ export class Gateway implements Component {
       await this.#hostPorts!.update(next.frontends, caches.pods).finally(() =>
         this.#serveServices(next),
       );
+      this.#onHostPorts?.(this.#hostPorts!.sockets);
       this.#notReadyReason = undefined;
     } catch (error) {
       this.#notReadyReason = (error as Error).message;

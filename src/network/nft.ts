@@ -6,22 +6,21 @@ import { inNamespace } from "../platform/linux/netns.ts";
 import { applyNftBatch } from "../platform/linux/nft-batch.ts";
 import { kernelLacksNftables, nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { countRules } from "../platform/linux/nft-rules.ts";
-import { run as runProgram } from "../platform/process.ts";
+import { type RunOptions, run as runProgram } from "../platform/process.ts";
 import { which } from "../platform/runtime/which.ts";
 import { elementCommands, type SetChange } from "./commands.ts";
 import { describeError, type ElementMessage, elementMessages } from "./element-messages.ts";
 import { setTypeOf } from "./set-type.ts";
 import type { NftScript, NftTable, NftTableId } from "./table.ts";
 
-async function run(command: string[], input?: string): Promise<string> {
-  const { code, stdout, stderr } = await runProgram(
-    command,
-    input === undefined ? {} : { input },
-  ).catch((e: NodeJS.ErrnoException) => {
-    if (e.code === "ENOENT")
-      throw new Error(`${command[0]} is missing: install the package nftables`, { cause: e });
-    throw e;
-  });
+async function run(command: string[], options: RunOptions = {}): Promise<string> {
+  const { code, stdout, stderr } = await runProgram(command, options).catch(
+    (e: NodeJS.ErrnoException) => {
+      if (e.code === "ENOENT")
+        throw new Error(`${command[0]} is missing: install the package nftables`, { cause: e });
+      throw e;
+    },
+  );
   // The first two lines have the error and the failed command.
   if (code !== 0)
     throw new Error(
@@ -97,14 +96,16 @@ export class Nft {
       throw error;
     }
     for (const batch of batches(newSetElements)) {
-      await this.#change([batch]);
+      await this.changeElements([batch]);
       await new Promise((resolve) => setImmediate(resolve));
     }
-    if (elements.length > 0) await this.#change(elements);
+    if (elements.length > 0) await this.changeElements(elements);
     if (after) await this.apply(after);
   }
 
-  async #change(elements: readonly SetChange[]): Promise<void> {
+  /** Adds and deletes elements in one transaction, without reading the table. */
+  async changeElements(changes: readonly SetChange[]): Promise<void> {
+    const elements = changes.filter((change) => change.elements.length > 0);
     const messages = elementMessages(elements);
     if (!messages || !this.#sendNetlink(messages)) await this.apply(elementCommands(elements));
   }
@@ -152,7 +153,7 @@ export class Nft {
 
   /** Whether nft and the kernel would accept the commands. Nothing is applied. */
   accepts(script: string): Promise<boolean> {
-    return run([...this.#prefix, "nft", "--check", "-f", "-"], script).then(
+    return run([...this.#prefix, "nft", "--check", "-f", "-"], { input: script }).then(
       () => true,
       () => false,
     );
@@ -160,15 +161,15 @@ export class Nft {
 
   /** Applies the commands as one transaction. */
   async apply(script: string): Promise<void> {
-    await run([...this.#prefix, "nft", "-f", "-"], script);
+    await run([...this.#prefix, "nft", "-f", "-"], { input: script });
   }
 
   /**
    * Lists a table without counters and dynamic set elements, or without any elements if `terse`.
    * Returns undefined if it does not exist.
    */
-  async list(id: NftTableId, terse = false): Promise<string | undefined> {
-    const listing = await this.#list(id, terse ? ["-s", "-t"] : ["-s"]);
+  async list(id: NftTableId, terse = false, signal?: AbortSignal): Promise<string | undefined> {
+    const listing = await this.#list(id, terse ? ["-s", "-t"] : ["-s"], signal && { signal });
     return listing && withoutDynamic(listing);
   }
 
@@ -177,9 +178,16 @@ export class Nft {
     return this.#list(id, []);
   }
 
-  async #list({ family, name }: NftTableId, flags: readonly string[]): Promise<string | undefined> {
+  async #list(
+    { family, name }: NftTableId,
+    flags: readonly string[],
+    options?: RunOptions,
+  ): Promise<string | undefined> {
     try {
-      return await run([...this.#prefix, "nft", ...flags, "-n", "list", "table", family, name]);
+      return await run(
+        [...this.#prefix, "nft", ...flags, "-n", "list", "table", family, name],
+        options,
+      );
     } catch (e) {
       if (/No such file or directory/.test((e as Error).message)) return undefined;
       if (lacksNftables()) return undefined;

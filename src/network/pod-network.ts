@@ -67,7 +67,7 @@ export interface NetworkNode {
   transport(): ApiTransport;
 }
 
-/** A part of the guard's state: see guard/rules.ts. */
+/** A part of the guard's state: see model/model.ts. */
 export interface Routing {
   allowedSources: readonly string[];
   exported: readonly string[];

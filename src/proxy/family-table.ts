@@ -210,8 +210,8 @@ export class FamilyTable {
     return isFlushed;
   }
 
-  list(nft: Nft): Promise<string | undefined> {
-    return nft.list(this.#table.id, this.isLarge);
+  list(nft: Nft, signal: AbortSignal): Promise<string | undefined> {
+    return nft.list(this.#table.id, this.isLarge, signal);
   }
 
   /**

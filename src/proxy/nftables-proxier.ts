@@ -32,6 +32,8 @@ import { cleanUpUserspace } from "./userspace-cleanup.ts";
 const ROUTE_LOCALNET = "net/ipv4/conf/all/route_localnet";
 
 const LIST_DELAY = 2_000;
+/** Milliseconds between checks that a listing is still of use. */
+const LIST_CHECK_PERIOD = 500;
 /** Milliseconds between checks of the nftables generation. */
 const POLL_PERIOD = 1_000;
 
@@ -70,7 +72,8 @@ export class NftablesProxier implements Proxier {
     const { tableName: name, podCidrs, hostCidrs, masqueradeCidrs, setSysctl } = options;
     // Windows passes a port of 127.0.0.1 on only if a socket is bound to it.
     const isMirrored = hasMirroredLoopback();
-    this.#routesLocalhost = setSysctl !== undefined && canSetSysctl(ROUTE_LOCALNET) && !isMirrored;
+    const mayRoute = setSysctl !== undefined && !options.avoidsRouteLocalnet;
+    this.#routesLocalhost = mayRoute && canSetSysctl(ROUTE_LOCALNET) && !isMirrored;
     const common = {
       name,
       podCidrs,
@@ -249,8 +252,8 @@ export class NftablesProxier implements Proxier {
     if (generation !== undefined && generation === this.#checkedGeneration) return;
     try {
       const tables = this.#tables.filter((t) => t.needed);
-      const found = await Promise.all(tables.map((t) => t.list(this.#nft)));
-      if (this.#stopped) return;
+      const found = await this.#listUnlessChanged(tables, generation);
+      if (this.#stopped || !found) return;
       // A sync ran meanwhile, so the listing may be stale.
       if (this.#loop.count() !== before) return await this.#loop.running();
       if (tables.filter((t, i) => !t.matchesBaseline(found[i])).length === 0) {
@@ -264,6 +267,32 @@ export class NftablesProxier implements Proxier {
       return;
     }
     await this.#repair();
+  }
+
+  /**
+   * Returns undefined once the ruleset has changed. nft begins its listing again after each change,
+   * so for a large table it would not end while Services are being created.
+   */
+  async #listUnlessChanged(
+    tables: readonly FamilyTable[],
+    generation: number | undefined,
+  ): Promise<(string | undefined)[] | undefined> {
+    const abort = new AbortController();
+    const syncs = this.#loop.count();
+    const check = (): void => {
+      const hasChanged = this.#loop.count() !== syncs || this.#nft.generation() !== generation;
+      if (this.#stopped || hasChanged) abort.abort();
+      else timer = this.#clock.after(LIST_CHECK_PERIOD, check);
+    };
+    let timer = this.#clock.after(LIST_CHECK_PERIOD, check);
+    try {
+      return await Promise.all(tables.map((table) => table.list(this.#nft, abort.signal)));
+    } catch (error) {
+      if (abort.signal.aborted) return undefined;
+      throw error;
+    } finally {
+      timer.cancel();
+    }
   }
 
   async #repair(): Promise<void> {

@@ -47,6 +47,8 @@ export interface NetworkOptions {
    * old value. If this callback is given, NodePorts are served on 127.0.0.1 as well.
    */
   setSysctl?: (key: string, value: string) => void;
+  /** Set if nothing would keep route_localnet from opening 127.0.0.1 while nftables are flushed. */
+  avoidsRouteLocalnet?: boolean;
   /** Where the userspace mode records the clients of the built-in gateway's Services. */
   clientRecordDir?: string | undefined;
   /** Where the userspace mode keeps session affinity and UDP flows across restarts. */

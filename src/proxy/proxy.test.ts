@@ -178,6 +178,7 @@ test("a Service is synced again until its node port is free", async () => {
   const { synced } = await start({
     portClaims: {
       claim: (_, claims) => new Map(isHeld ? claims.map((claim) => [claim, "other"]) : []),
+      listen() {},
     },
   });
   expect(events()).toEqual(["PortInUse 1"]);

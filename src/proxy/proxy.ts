@@ -20,8 +20,8 @@ import { rateLimited } from "../client/rate-limit.ts";
 import { endpointSlices, keyOf, nodes, serviceCidrs, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
+import type { PortClaims } from "../network/guard/port-claims.ts";
 import { hasMirroredLoopback } from "../network/mirrored-loopback.ts";
-import type { PortClaims } from "../network/port-claims.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
@@ -78,7 +78,7 @@ export interface ProxyOptions extends NetworkOptions, Partial<ProxySettings> {
    * Keeps the proxy from taking node ports and external IPs that another cluster on the machine
    * has.
    */
-  portClaims?: Pick<PortClaims, "claim">;
+  portClaims?: Pick<PortClaims, "claim" | "listen">;
   /** Where to serve health checks and metrics. Addresses that are in use are skipped. */
   status?: StatusAddresses;
   /** False leaves NodePorts on 127.0.0.1 unserved, although `setSysctl` is given. */

@@ -93,6 +93,19 @@ async function make(name: string, clusterIP: string): Promise<void> {
   );
 }
 
+test("a listing that a sync overtakes is given up", async () => {
+  hold("list");
+  const resyncing = proxy.resync();
+  await until("the list begins", () => log().includes("list begins"));
+  await make("a", "10.96.0.1");
+  const before = syncs();
+  clock.advance(1000);
+  await until("the sync has ended", () => syncs() > before);
+  clock.advance(1000);
+  await resyncing;
+  expect(repairs()).toBe(0);
+});
+
 test("a listing from before a sync does not become the baseline", async () => {
   hold("list");
   const resyncing = proxy.resync();

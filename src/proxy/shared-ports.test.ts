@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { PortClaim } from "../network/port-claims.ts";
+import type { PortClaim } from "../network/model/ports.ts";
 import { servicePorts } from "./service-ports.ts";
 import { SharedPorts } from "./shared-ports.ts";
 import { service } from "./testing.ts";
@@ -14,7 +14,7 @@ test("a Service does without a port that another cluster holds, until that is re
       claims.filter((c) => isHeld && c.address !== "192.0.2.2").map((c) => [c, "other"]),
     );
   };
-  const shared = new SharedPorts({ claim }, (key) => warnings.push(key));
+  const shared = new SharedPorts({ claim, listen() {} }, (key) => warnings.push(key));
   const web = service("web", {
     clusterIP: "10.96.0.1",
     externalIPs: ["192.0.2.1", "192.0.2.2"],

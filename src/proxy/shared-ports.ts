@@ -1,14 +1,25 @@
-// Claims the NodePorts and external IPs of Services, which other clusters on the machine may also
-// use.
+// Claims the NodePorts and external IPs of Services, which a component or another cluster on the
+// machine may also use.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { describeClaim, type PortClaim, type PortClaims } from "../network/port-claims.ts";
+import { isLocal, type PortClaims } from "../network/guard/port-claims.ts";
+import {
+  describeClaim,
+  type Endpoint,
+  type PortClaim,
+  publicListener,
+} from "../network/model/ports.ts";
 import { addressesOf } from "./family.ts";
 import { isProxied, type ServicePort } from "./service-ports.ts";
 
 function claimsOf(service: coreV1.Service | undefined): PortClaim[] {
   if (!service || !isProxied(service)) return [];
   const { ports = [], externalIPs = [] } = service.spec ?? {};
-  const addresses = [...addressesOf("IPv4", externalIPs), ...addressesOf("IPv6", externalIPs)];
+  const balancerIPs = (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []);
+  // Most load balancer IPs are the cluster's own, and there can be thousands.
+  const own = balancerIPs.filter(isLocal);
+  const addresses = (["IPv4", "IPv6"] as const).flatMap((family) =>
+    addressesOf(family, [...externalIPs, ...own]),
+  );
   return ports.flatMap(({ port, nodePort, protocol: name = "TCP" }) => {
     const protocol = name.toLowerCase();
     return [
@@ -19,12 +30,12 @@ function claimsOf(service: coreV1.Service | undefined): PortClaim[] {
 }
 
 export class SharedPorts {
-  readonly #claims: Pick<PortClaims, "claim">;
+  readonly #claims: Pick<PortClaims, "claim" | "listen">;
   readonly #onConflict: (key: string, message: string) => void;
   /** The desired claims, by Service key. */
   readonly #desired = new Map<string, PortClaim[]>();
   /**
-   * Maps a Service key to its port claims that were refused because another cluster holds the port
+   * Maps a Service key to its port claims that were refused because the port has an owner
    * (see `describeClaim`).
    */
   #refused = new Map<string, string[]>();
@@ -33,7 +44,7 @@ export class SharedPorts {
 
   /** @param onConflict called once for each port that a Service is refused */
   constructor(
-    claims: Pick<PortClaims, "claim">,
+    claims: Pick<PortClaims, "claim" | "listen">,
     onConflict: (key: string, message: string) => void,
   ) {
     this.#claims = claims;
@@ -70,14 +81,22 @@ export class SharedPorts {
         const what = `${claim.address ? "External IP" : "Node port"} ${describeClaim(claim)}`;
         this.#onConflict(
           key,
-          `${what} is in use by ${owners.get(claim)}; this Service gets it when that cluster releases it`,
+          `${what} is in use by ${owners.get(claim)}; this Service gets it when it is free`,
         );
       }
     }
     return [...before.keys(), ...this.#refused.keys()];
   }
 
-  /** Removes the node ports and external IPs that other clusters hold from a Service port. */
+  /** Records the sockets of the userspace mode, for which the machine's firewall must be open. */
+  setSockets(sockets: readonly Endpoint[]): void {
+    this.#claims.listen(
+      "services",
+      sockets.map((socket) => publicListener("a Service", socket)),
+    );
+  }
+
+  /** Removes the node ports and external IPs that others hold from a Service port. */
   withoutConflicts(key: string, p: ServicePort): ServicePort {
     const refused = this.#refused.get(key);
     if (!refused) return p;
@@ -89,6 +108,7 @@ export class SharedPorts {
       ...p,
       nodePort: isClaimed(p.nodePort) ? p.nodePort : 0,
       externalIPs: p.externalIPs.filter((ip) => isClaimed(p.port, ip)),
+      loadBalancerVIPs: p.loadBalancerVIPs.filter((ip) => isClaimed(p.port, ip)),
     };
   }
 }

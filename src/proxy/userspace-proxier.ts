@@ -8,6 +8,7 @@ import type { ListedRoute } from "../network/kernel/routes.ts";
 import { chooseMasquerade, NO_MASQUERADE, removeMasquerade } from "../network/masquerade/mod.ts";
 import type { Masquerade } from "../network/masquerade/model.ts";
 import { namespaceOf } from "../network/nft.ts";
+import type { Frontend } from "../network/relay/model.ts";
 import { describeFailure, type ListenFailure, Relay } from "../network/relay/relay.ts";
 import { localNetworks, withoutOverlaps } from "../network/route-sets.ts";
 import { VirtualAddresses } from "../network/virtual-addresses.ts";
@@ -166,6 +167,7 @@ export class UserspaceProxier implements Proxier {
       unreachable: rejectedCidrs(this.#serviceNetworks),
     });
     this.#report(failures, routeErrors);
+    this.#options.sharedPorts?.setSockets(this.#nodeSockets(failures));
     if (this.#needsMasqueradeCheck) await this.#ensureMasquerades();
   }
 
@@ -206,6 +208,14 @@ export class UserspaceProxier implements Proxier {
       addresses: [...addresses, ...draining.addresses],
       ports: [...ports, ...draining.ports],
     };
+  }
+
+  /** Those on the node's own addresses. A port that another program has stays closed. */
+  #nodeSockets(failures: readonly ListenFailure[]): Frontend[] {
+    const failed = new Set(failures.map(({ frontend }) => `${frontend.port}/${frontend.protocol}`));
+    return [...this.#services.values()]
+      .flatMap(({ plans }) => plans.flatMap(({ frontends }) => frontends))
+      .filter(({ netns, port, protocol }) => !netns && !failed.has(`${port}/${protocol}`));
   }
 
   #plan(key: string, state: ServiceState): void {

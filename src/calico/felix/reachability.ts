@@ -10,6 +10,7 @@ import {
   withoutVerdict,
 } from "../../api/rules/connection.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
+import { findFirewallDoubt } from "../../api/rules/node-firewall.ts";
 import { badRequest, isForbidden, isNotFound, StatusError } from "../../api/status.ts";
 import {
   type Collection,
@@ -112,6 +113,21 @@ const nodesOf = (api: ApiTransport): Promise<readonly coreV1.Node[] | undefined>
     },
   );
 
+/** A machine's own firewall can only add a denial, and does not see the machine's own connections. */
+function behindFirewall(
+  result: Reachability,
+  { from, port }: ReachQuery,
+  ip: string | undefined,
+  protocol: string,
+  all: readonly coreV1.Node[],
+): Reachability {
+  if (!result.allowed || !ip) return result;
+  const others = all.filter(
+    (n) => !from.spec.hostNetwork || n.metadata.name !== from.spec.nodeName,
+  );
+  return withoutVerdict(result, findFirewallDoubt(others, ip, protocol.toLowerCase(), port));
+}
+
 /** @param protocol the name of the query's protocol */
 async function evaluateAddress(
   api: ApiTransport,
@@ -146,10 +162,9 @@ async function evaluateAddress(
     doubt &&
     destinations[0]!.to === query.to &&
     known.services.some(({ spec }) => spec.ports?.some(({ nodePort }) => nodePort === query.port));
-  return withoutVerdict(
-    result,
-    mayBeNodePort ? `this may be a node port, and ${doubt}` : undefined,
-  );
+  if (mayBeNodePort) return withoutVerdict(result, `this may be a node port, and ${doubt}`);
+  const isDirect = destinations[0]!.to === query.to && destinations[0]!.port === query.port;
+  return isDirect ? behindFirewall(result, query, query.to, protocol, cluster.nodes) : result;
 }
 
 /**
@@ -191,7 +206,13 @@ export async function reachability(
           },
           isOwnAddress,
         )
-      : evaluateReachability(query, objects);
+      : behindFirewall(
+          evaluateReachability(query, objects),
+          query,
+          target.status?.podIP,
+          protocol,
+          nodeList ?? [],
+        );
   // No policy that is hidden or not enforced can change that.
   if (isDeadEnd) return result;
   const isToHost =

@@ -3,7 +3,7 @@ import { deepEqual } from "../../api/equal.ts";
 import { formatInputMatch } from "../../network/firewall/chains.ts";
 import { Firewall } from "../../network/firewall/firewall.ts";
 import { FirewallReconciler } from "../../network/firewall/reconciler.ts";
-import type { Port } from "../../network/guard/rules.ts";
+import type { Port } from "../../network/model/ports.ts";
 import type { Tunnels } from "../felix/rules/hosts.ts";
 import { networkText } from "../felix/rules/networks.ts";
 import { tunnelSources, tunnelsOf } from "../felix/tunnels.ts";
@@ -39,7 +39,7 @@ export function firewallOpenings(
 export function hostFirewall(openings: () => readonly string[]): FirewallReconciler {
   const firewall = new Firewall(TAG);
   let applied: readonly string[] | undefined;
-  return new FirewallReconciler(TAG, [], {
+  return new FirewallReconciler(TAG, () => ({ peers: [] }), {
     firewall: {
       generation: () =>
         applied && !deepEqual(applied, openings()) ? undefined : firewall.generation(),

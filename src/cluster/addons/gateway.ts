@@ -43,6 +43,7 @@ export async function startGateway(
       nodeName: nodeName(cluster, 0),
       runtimeSocket: context.runtimeEndpoint.replace(/^unix:(\/\/)?/, ""),
       clientRecordDir: clientRecordDirOf(cluster.runDir),
+      clusterId: cluster.id,
     },
     credentials: () =>
       apiAccess(

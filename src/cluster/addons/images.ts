@@ -3,6 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { SpecError } from "../../components/model/spec-error.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { rawErrorResponse } from "../../registry/raw-error.ts";
@@ -10,6 +11,7 @@ import { EVERYONE, OTHER_USER_MESSAGE } from "../../registry/settings.ts";
 import { fetchSettings } from "../credentials/tokens/published.ts";
 import type { RegistryProgramSettings } from "../images/registry-program.ts";
 import { ImageSync } from "../images/sync.ts";
+import { registryListener } from "../machine/cluster-listeners.ts";
 import { listeners } from "../machine/listeners.ts";
 import type { HostPorts } from "../machine/namespaces/host-ports.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -107,6 +109,7 @@ export async function startRegistry(context: ControlPlaneContext, nodeIp: string
       hosts: [nodeIp],
     }).path,
   };
+  new PortClaims(cluster.id).listen("registry", [registryListener(settings.port)]);
   const registry = new AddonProcess({ ...placementOf(context), name: "registry", settings });
   addComponent(registry);
   const start = () =>

@@ -73,7 +73,7 @@ const rules: readonly Rule<Facts>[] = [
       return firewall.length === 0
         ? ok("allows pod traffic")
         : ok(
-            `${firewall.join(", ")} would stop pods; a running cluster adds rules that allow their traffic`,
+            `${firewall.join(", ")} would stop pods; a running cluster allows its own traffic and what you publish there. Pods reach no other port of this machine until you open it`,
           );
     },
   },

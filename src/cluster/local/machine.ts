@@ -6,13 +6,11 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { calicoNetwork } from "../../components/calico/pod-network.ts";
 import { flannelNetwork } from "../../components/flannel/pod-network.ts";
 import { bridge, bridgeName } from "../../network/bridge.ts";
-import { whenMarked } from "../../network/firewall/chains.ts";
-import { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { Guard } from "../../network/guard/guard.ts";
 import type { Component } from "../../platform/component.ts";
 import { serviceLink } from "../../proxy/userspace-names.ts";
 import { preflight } from "../doctor/preflight.ts";
-import { type BridgedNode, desiredBridgeConfig, ensurePodBridge } from "../machine/bridge.ts";
+import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
 import { checkNetworks } from "../machine/choose-networks.ts";
 import { cidrsUsedOnMachine } from "../machine/claims.ts";
 import { guardOf, installGuard } from "../machine/guard.ts";
@@ -20,19 +18,12 @@ import { hostCidrOf, hostNetworkOf } from "../machine/hosts/addresses.ts";
 import { ensureHostNamespaces, hostBridge } from "../machine/hosts/namespaces.ts";
 import { chooseMtu, uplinkMtu } from "../machine/mtu.ts";
 import { lockNetworkAllocation, recordClusterAllocation } from "../machine/neighbours.ts";
-import { prepareForPods } from "../machine/prepare.ts";
+import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { forwardingSysctlsV4, procFile, repairSysctls, setSysctl } from "../machine/sysctls.ts";
-import { transitTables } from "../machine/transit.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import {
-  firstNodeAddress,
-  firstPodCidrs,
-  machineFirewallTag,
-  nodeHome,
-  proxyTable,
-} from "../model/node-layout.ts";
+import { firstNodeAddress, firstPodCidrs, nodeHome, proxyTable } from "../model/node-layout.ts";
 import { Checklist } from "../processes/checklist.ts";
 import { changeCluster, type LocalCluster, type LocalPart, lockDirectory } from "./directory.ts";
 import { say } from "./parts.ts";
@@ -106,8 +97,6 @@ export async function prepareMachine(local: LocalPart): Promise<void> {
     );
   });
   await ensurePodBridge(cluster, nodeOf(cluster));
-  // The hosts' bridge turns on forwarding, which must not reach the machine's other networks.
-  await transitTables(false).ensure();
   if (local.part === "kubelet") await prepareForPods(dir, cluster, bridge, new Checklist());
   shareMounts();
   const home = nodeHome(dir, cluster, index);
@@ -122,14 +111,7 @@ export async function prepareMachine(local: LocalPart): Promise<void> {
 /** Returns the component that keeps the pods' traffic flowing through the machine. */
 export async function machineReconciler(cluster: ClusterFile): Promise<Component> {
   const guard = guardOf(cluster);
-  const transit = transitTables(false);
-  const ensure = (): Promise<unknown> => Promise.all([guard?.ensure(), transit.ensure()]);
-  const repair = (): string[] => repairSysctls(forwardingSysctlsV4, setSysctl);
-  await ensure();
-  repair();
-  return new FirewallReconciler(machineFirewallTag(cluster.id), linksOf(cluster).map(whenMarked), {
-    repair,
-    linkConfig: desiredBridgeConfig(cluster, nodeOf(cluster)),
-    tables: { ensure },
-  });
+  await guard?.ensure();
+  repairSysctls(forwardingSysctlsV4, setSysctl);
+  return firewallReconciler(cluster, nodeOf(cluster), guard);
 }

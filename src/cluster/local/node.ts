@@ -6,6 +6,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { calicoNetwork } from "../../components/calico/pod-network.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { bridge } from "../../network/bridge.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
 import type { NetworkNode } from "../../network/pod-network.ts";
 import { PodPools, watchRecordedPools } from "../../network/pod-pools.ts";
 import { backgroundComponent } from "../../platform/component.ts";
@@ -86,6 +87,7 @@ async function startGuardReconciler(local: LocalPart, group: ComponentGroup): Pr
   await group.start(
     new GuardReconciler({
       guard,
+      claims: new PortClaims(cluster.id),
       transport: await connectAsAdmin(local),
       nodeName: nodeName(cluster, 0),
       network: { pools },

@@ -1,26 +1,24 @@
-// Closes a cluster to other machines, before anything of it listens or forwards.
+// Feeds the model of the machine's network with a cluster's settings, before anything of the cluster
+// listens or forwards.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Family, nthAddressInCidr } from "../../api/rules/ip.ts";
-import { metricsPorts, PROXY_HEALTH_PORT } from "../../api/rules/metrics-ports.ts";
 import { ALLOW_UNENFORCED_POLICIES } from "../../api/rules/proxy-mode.ts";
-import { METRICS_PORT } from "../../gateway/settings.ts";
 import { bridgeName } from "../../network/bridge.ts";
-import { Guard } from "../../network/guard/guard.ts";
-import type { GuardSettings, Port } from "../../network/guard/rules.ts";
+import { findBackend, Guard, type GuardBackend } from "../../network/guard/guard.ts";
+import type { GuardSettings } from "../../network/model/model.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { logger } from "../../platform/log.ts";
 import { serviceLink } from "../../proxy/userspace-names.ts";
-import { registryOptions } from "../../registry/settings.ts";
-import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
-import { cidrsOf, hasIPv6, isIPv6Only } from "../model/dual-stack.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import { firstNodeAddress, guardTable, proxyTable } from "../model/node-layout.ts";
 import { isScratchCluster } from "../model/scratch-cluster.ts";
-import { isAddonEnabled } from "../model/spec.ts";
 import { isInClusterNamespaces, isRootless } from "../model/user.ts";
+import { claimListeners, listenersOf } from "./cluster-listeners.ts";
+import { originalSettings } from "./sysctls.ts";
 
 const NO_FIREWALL =
-  "neither nftables nor legacy iptables works here, so other machines can reach the cluster's pods, Services and metrics";
-const ETCD_PORTS = [2379, 2380];
+  "neither nftables nor legacy iptables works here, so other machines can reach the cluster's pods, Services and metrics, and this machine's other networks";
 
 export interface GuardedMachine {
   /** The interfaces of pods, tunnels and simulated hosts. */
@@ -33,31 +31,13 @@ export interface GuardedMachine {
   hostCidr: string | undefined;
 }
 
-/** The ports that the cluster opens on the node's IP for its own monitoring. */
-function monitoringPorts(cluster: ClusterFile): number[] {
-  const { "kube-proxy": proxy, ...controlPlane } = metricsPorts;
-  return [
-    ...(isAddonEnabled(cluster.worker?.settings ?? cluster, "kube-proxy")
-      ? [proxy, PROXY_HEALTH_PORT]
-      : []),
-    ...(roleOf(cluster) === "worker" ? [] : [...Object.values(controlPlane), METRICS_PORT]),
-  ];
-}
-
-const tcp = (port: number): Port => ({ protocol: "tcp", port });
-
 function guardSettings(cluster: ClusterFile, machine: GuardedMachine): GuardSettings {
   const spec = cluster.worker?.settings ?? cluster;
   const underlays = machine.networks.flatMap(({ underlayRequirements: u }) => u ?? []);
-  const families: Family[] = isIPv6Only(spec) ? [] : ["IPv4"];
-  if (hasIPv6(spec)) families.push("IPv6");
-  const ip = cluster.worker?.address ?? firstNodeAddress(cluster);
-  const monitoring = machine.networks.length > 0 ? monitoringPorts(cluster).map(tcp) : [];
-  const serving = [
-    ...(cluster.port ? [cluster.port] : []),
-    ...(cluster.registry ? [cluster.registryPort ?? registryOptions.registryPort.fallback] : []),
-    ...((cluster.controlPlanes ?? 1) > 1 ? ETCD_PORTS : []),
-  ];
+  const hasNode = machine.networks.length > 0;
+  const podCidrs = hasNode ? cidrsOf(spec, "podCidr") : [];
+  // Every node turns on the forwarding of IPv4.
+  const families: Family[] = hasIPv6(spec) ? ["IPv4", "IPv6"] : ["IPv4"];
   return {
     families,
     links: [
@@ -67,47 +47,64 @@ function guardSettings(cluster: ClusterFile, machine: GuardedMachine): GuardSett
     ],
     hasUnknownLinks: spec.network?.name === "none" || cluster.runtime === "external",
     isPrivate: cluster.hasSeparateComponents === true || isScratchCluster(cluster.path ?? ""),
+    podCidrs,
     inside: [
-      ...(machine.networks.length > 0 ? cidrsOf(spec, "podCidr") : []),
-      ...(machine.networks.length > 0 ? cidrsOf(spec, "serviceCidr") : []),
+      ...podCidrs,
+      ...(hasNode ? cidrsOf(spec, "serviceCidr") : []),
       ...[machine.hostCidr, cluster.worker?.settings.hostCidr].filter((cidr) => cidr !== undefined),
     ],
     allowedSources: spec.allowFrom ?? [],
+    nodeIp: cluster.worker?.address ?? firstNodeAddress(cluster),
     nodeAddresses: machine.podCidrs.map((cidr) => nthAddressInCidr(cidr, 1)),
-    closed: monitoring.map((port) => ({ ip, ...port })),
-    ownPorts: [...serving.map(tcp), ...monitoring, ...underlays.flatMap(({ ports }) => ports)],
+    listeners: listenersOf(cluster, machine.networks),
   };
 }
 
-/**
- * Installs the guard, and returns it. A cluster in namespaces of its own needs none. Throws a
- * UsageError if the kernel has no firewall, unless the user has chosen to do without.
- */
+type GuardedHost = Pick<ClusterFile, "id" | "runDir" | "hasSeparateComponents">;
+
+export const newGuard = (host: GuardedHost): Guard =>
+  new Guard({ clusterId: host.id, name: guardTable(host), runDir: host.runDir, originalSettings });
+
+/** Throws a UsageError if the kernel has no firewall, unless the user has chosen to do without. */
+async function chooseBackend(
+  cluster: Pick<ClusterFile, "proxyMode" | "allowUnenforcedPolicies">,
+  families: readonly Family[],
+  hasNode: boolean,
+): Promise<GuardBackend | undefined> {
+  // The choice of kube-proxy's mode has tested nftables.
+  if (hasNode && cluster.proxyMode !== "userspace") return "nftables";
+  const backend = await findBackend(families);
+  // Control planes alone serve nothing without a credential.
+  if (!backend && hasNode && !cluster.allowUnenforcedPolicies)
+    throw new UsageError(
+      `${NO_FIREWALL}: install iptables, or accept that with ${ALLOW_UNENFORCED_POLICIES}`,
+    );
+  return backend;
+}
+
+/** Installs the guard, and returns it. A cluster in namespaces of its own needs none. */
 export async function installGuard(
   cluster: ClusterFile,
   machine: GuardedMachine,
 ): Promise<Guard | undefined> {
   if (isRootless() && cluster.allowFrom?.length)
     throw new UsageError("--allow-from needs root: no route leads into a rootless cluster");
-  if (isInClusterNamespaces()) return undefined;
-  const guard = new Guard(guardTable(cluster), cluster.runDir);
   const settings = guardSettings(cluster, machine);
+  claimListeners(cluster, settings.listeners);
+  if (isInClusterNamespaces()) return undefined;
   const hasNode = machine.networks.length > 0;
-  // The choice of kube-proxy's mode has tested nftables.
-  const backend =
-    hasNode && cluster.proxyMode !== "userspace" ? "nftables" : await guard.findBackend(settings);
-  if (backend) {
-    await guard.install(settings, backend);
-    return guard;
+  const backend = await chooseBackend(cluster, settings.families, hasNode);
+  if (!backend) {
+    logger("firewall").warn(`Running without a guard: ${NO_FIREWALL}`);
+    return undefined;
   }
-  // Control planes alone serve nothing without a credential.
-  if (!hasNode) return undefined;
-  if (!cluster.allowUnenforcedPolicies)
-    throw new UsageError(
-      `${NO_FIREWALL}: install iptables, or accept that with ${ALLOW_UNENFORCED_POLICIES}`,
+  const guard = newGuard(cluster);
+  await guard.install(settings, backend);
+  if (backend === "nftables" && !guard.settings!.hasFuse)
+    logger("firewall").warn(
+      "The kernel lacks CONFIG_XFRM_USER, so a flush of nftables opens the cluster until kubun restores its rules",
     );
-  logger("firewall").warn(`Running without a guard: ${NO_FIREWALL}`);
-  return undefined;
+  return guard;
 }
 
 /** @param podCidrs the node's; empty until the cluster has assigned them */
@@ -124,9 +121,7 @@ export const guardJoinedMachine = (
   });
 
 /** The guard that the start has installed. Only the machine's own node has its run directory. */
-export function guardOf(
-  host: Pick<ClusterFile, "id" | "runDir" | "hasSeparateComponents">,
-): Guard | undefined {
-  const guard = new Guard(guardTable(host), host.runDir);
+export function guardOf(host: GuardedHost): Guard | undefined {
+  const guard = newGuard(host);
   return guard.settings && guard;
 }

@@ -1,5 +1,7 @@
 // Changes machine-wide settings for nodes, and restores them.
 
+import { removeFuse } from "../../network/guard/fuse.ts";
+import { removeTransit, TRANSIT_TABLE } from "../../network/guard/guard.ts";
 import { dottedSysctl } from "../../platform/sysctl-name.ts";
 import { areHostSettingsInUse, markHostSettingsInUse, removeSharedDir } from "./changes.ts";
 import { removeIptablesHint } from "./iptables-hint.ts";
@@ -9,28 +11,38 @@ import { restoreMounts } from "./shared-mounts.ts";
 import {
   changedSysctls,
   ensureSysctl,
+  familySettings,
+  guardRecord,
   isSharedSysctl,
   restoreSysctls,
   setSysctl,
 } from "./sysctls.ts";
-import { describeTransitTables, removeTransitTables } from "./transit.ts";
 
 /** What another program may need stays recorded, so that a later `down` restores it. */
 function restoreNetworkSettings(): void {
   restoreSysctls(changedSysctls().filter((key) => !isSharedSysctl(key)));
   const shared = changedSysctls();
   const network = shared.length > 0 ? findNewNetwork() : undefined;
+  const recorded = guardRecord.read();
+  const families = (["IPv4", "IPv6"] as const).filter((f) => familySettings[f].key in recorded);
+  // Each protection goes after what it protects against.
+  if (!network) restoreSysctls(shared);
+  // No process would be left to restore the rules without which the fuse blocks the other program.
+  if ("guarded" in recorded) removeFuse();
   if (network) {
     // The transit tables stay too: Docker restricts forwarding only if it turned forwarding on
     // itself.
-    const kept = [...shared.map(dottedSysctl), ...describeTransitTables()].join(", ");
+    const tables = families.map(
+      (family) => `the nftables table ${familySettings[family].key} ${TRANSIT_TABLE}`,
+    );
+    const kept = [...shared.map(dottedSysctl), ...tables].join(", ");
     process.stderr.write(
       `kubun: keeping ${kept}: ${network} appeared after kubun changed the machine's settings, and may depend on them\n`,
     );
     return;
   }
-  restoreSysctls(shared);
-  removeTransitTables();
+  for (const family of families) removeTransit(family);
+  guardRecord.clear();
   forgetOtherNetworks();
 }
 

@@ -1,24 +1,20 @@
 // Prepares a machine for the pods of a node, whether `up` or `join` starts it.
 
 import { mkdirSync } from "node:fs";
-import { familyOf } from "../../api/rules/ip.ts";
-import { anyoneTo, whenMarked } from "../../network/firewall/chains.ts";
+import { formatInputMatch, MARKED, sentTo } from "../../network/firewall/chains.ts";
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { Guard } from "../../network/guard/guard.ts";
+import { openingsOf } from "../../network/model/openings.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
-import { serviceLink } from "../../proxy/userspace-names.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { hasIPv6 } from "../model/dual-stack.ts";
-import { publishesGateway } from "../model/ingress-ports.ts";
-import { firstNodeAddress, nodeHome, proxyTable } from "../model/node-layout.ts";
+import { machineFirewallTag, nodeHome } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { Progress } from "../processes/progress.ts";
 import { type BridgedNode, desiredBridgeConfig } from "./bridge.ts";
 import { delegateCgroupRoot } from "./cgroup-root.ts";
 import { mountRuntimeFs } from "./runtime-fs.ts";
 import { applicableSysctls, forwardingSysctlsV4, repairSysctls, setSysctl } from "./sysctls.ts";
-import { anyTransitGuard, transitTables } from "./transit.ts";
 
 /** Prepares the kernel and the file system, before anything else is changed. */
 export async function prepareForPods(
@@ -43,35 +39,36 @@ export async function prepareForPods(
 }
 
 /**
- * Allows the cluster's interfaces in the host firewall, and restores rules, routes and sysctls that
- * other programs change.
+ * Opens the machine's firewall for what the guard's model says, and restores rules, routes and
+ * sysctls that other programs change. Without a guard, there is no firewall either.
  */
 export async function firewallReconciler(
   cluster: ClusterFile,
-  links: readonly string[],
   node: BridgedNode | undefined,
   guard: Guard | undefined,
   ensureOtherTables?: () => Promise<void>,
 ): Promise<FirewallReconciler> {
   const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
-  const tag = proxyTable(cluster.id);
-  const isUserspace = cluster.proxyMode === "userspace";
-  const transitGuard = (isUserspace ? anyTransitGuard : transitTables)(hasIPv6(cluster));
-  const peers = isUserspace ? [...links, serviceLink(tag)] : links;
+  const { Firewall } = await import("../../network/firewall/firewall.ts");
+  const peers = () => {
+    const { links, unmarked } = openingsOf(guard?.models ?? []);
+    const whereOwned = [...unmarked.trusted, ...unmarked.inputs.map(formatInputMatch)];
+    return { peers: guard ? [MARKED, ...links.map(sentTo)] : [], whereOwned };
+  };
   const ensure = async (): Promise<void> => {
     await guard?.ensure();
-    await transitGuard.ensure();
     await ensureOtherTables?.();
   };
-  // The gateway's Services lead to it through the input hook, unlike to a pod.
-  const gateway =
-    (cluster.loadBalancerAddress || publishesGateway(cluster)) && !isUserspace
-      ? [...new Set([firstNodeAddress(cluster), ...(guard?.settings?.nodeAddresses ?? [])])]
-          .filter((ip) => familyOf(ip) === familyOf(cluster.serviceCidr))
-          .map(anyoneTo)
-      : [];
-  return new FirewallReconciler(tag, guard ? [...peers, ...gateway].map(whenMarked) : peers, {
-    repair: () => repairSysctls(forwardingSysctlsV4, setSysctl),
+  const tag = machineFirewallTag(cluster.id);
+  const firewall = new Firewall(tag);
+  return new FirewallReconciler(tag, peers, {
+    firewall,
+    onSynced: () => guard?.recordFirewall(firewall.droppingInput),
+    // If the user has turned forwarding off, the guard must know before it is on again.
+    async repair() {
+      if (guard?.isStale()) await guard.ensure();
+      return repairSysctls(forwardingSysctlsV4, setSysctl);
+    },
     linkConfig: node && desiredBridgeConfig(cluster, node),
     tables: { ensure },
   });

@@ -2,12 +2,14 @@
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Family } from "../../api/rules/ip.ts";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
+import type { OriginalSettings } from "../../network/model/model.ts";
 import { readText } from "../../platform/files.ts";
 import { canSetSysctl, hasReadOnlySysctls } from "../../platform/linux/proc-sys.ts";
 import { dottedSysctl } from "../../platform/sysctl-name.ts";
 import type { ClusterSpec } from "../model/spec.ts";
-import { originalValues } from "./changes.ts";
+import { type OriginalValues, originalValues } from "./changes.ts";
 import { loadModule } from "./modules.ts";
 import { recordOtherNetworks } from "./other-networks.ts";
 
@@ -60,6 +62,9 @@ export function ensureSysctl(key: string): boolean {
     "net/bridge/bridge-nf-call-iptables": "0",
     "net/bridge/bridge-nf-call-ip6tables": "0",
   });
+  // A firewall would now cut other programs' guests off. Whoever needs these two turns them on.
+  for (const unused of ["arptables", "ip6tables"].map((p) => `net/bridge/bridge-nf-call-${p}`))
+    if (canSetSysctl(unused)) writeFileSync(procFile(unused), "0");
   return true;
 }
 
@@ -115,8 +120,34 @@ export function repairSysctls(
 }
 
 /** A setting's value without any cluster's change; undefined if the kernel lacks the setting. */
-export const valueBeforeKubun = (key: string): string | undefined =>
+const valueBeforeKubun = (key: string): string | undefined =>
   originals.read()[key] ?? readText(procFile(key))?.trim();
+
+/**
+ * Has the keys "ip" and "ip6", for the IP families that the machine did not forward, and "guarded"
+ * once any cluster has had a guard.
+ */
+export const guardRecord: OriginalValues = originalValues("transit.json");
+
+export const familySettings = {
+  IPv4: { key: "ip", forwarding: "net/ipv4/ip_forward" },
+  IPv6: { key: "ip6", forwarding: "net/ipv6/conf/all/forwarding" },
+} as const;
+
+/** What the guard's model needs to know. Records which of the machine's rules `down` must remove. */
+export function originalSettings(families: readonly Family[]): OriginalSettings {
+  const off = families
+    .map((family) => familySettings[family])
+    .filter(({ forwarding }) => valueBeforeKubun(forwarding) === "0");
+  guardRecord.add(Object.fromEntries([["guarded", ""], ...off.map(({ key }) => [key, ""])]));
+  const recorded = guardRecord.read();
+  const filtersBridges = (family: Family): boolean =>
+    valueBeforeKubun(`net/bridge/bridge-nf-call-${familySettings[family].key}tables`) === "1";
+  return {
+    unforwarded: families.filter((family) => familySettings[family].key in recorded),
+    unfiltered: families.filter((family) => !filtersBridges(family)),
+  };
+}
 
 export const changedSysctls = (): string[] => Object.keys(originals.read());
 

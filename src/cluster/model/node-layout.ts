@@ -57,18 +57,13 @@ export const firstNodeIp = (clusterPodCidr: string): string =>
 export const firstNodeAddress = (cluster: ClusterFile): string =>
   joinedAddress(cluster) ?? cluster.nodeIp ?? cluster.firstNodeIp ?? firstNodeIp(cluster.podCidr);
 
-/**
- * The name of kube-proxy's nftables table. Also used as the comment that tags the cluster's rules
- * in the host firewall's tables.
- */
+/** The name of kube-proxy's nftables table. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;
 
 /** The name of the nftables table that leads pods to the machine's own DNS server. */
 export const hostDnsTable = (clusterId: string): string => `kubun-dns-${clusterId}`;
 
-/**
- * The comment that tags the firewall rules which accept traffic from the cluster's other machines.
- */
+/** The comment that tags the cluster's rules in the machine's own firewall. */
 export const machineFirewallTag = (clusterId: string) => `kubun-machines-${clusterId}`;
 
 /** The name of the nftables table that enforces network policies. */

@@ -6,11 +6,13 @@ import { metricsPorts, PROXY_HEALTH_PORT } from "../../api/rules/metrics-ports.t
 import { SIMULATED_POD_CIDR } from "../../api/rules/simulated.ts";
 import { clusterFeatures } from "../../components/model/features.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
-import { PortClaims } from "../../network/port-claims.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import type { Http2Listener } from "../../rpc/transport/server.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
 import { hostNetwork } from "../machine/hosts/addresses.ts";
+import { KUBELET_PORT, kubeletListener, proxyListeners } from "../machine/cluster-listeners.ts";
+import { guardOf } from "../machine/guard.ts";
 import { hasUnfinishedChange } from "../model/change.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { cidrsOf, hostCidrV6 } from "../model/dual-stack.ts";
@@ -26,8 +28,6 @@ import { kubeletPaths } from "./paths.ts";
 import { canChangePodCidr, isPodCidrFree } from "./registration.ts";
 import type { NodeRuntime } from "./runtime.ts";
 import { sharedHostWarnings } from "./shared-host-warnings.ts";
-
-export const KUBELET_PORT = 10250;
 
 /** @param isRunning whether a kubelet listens at the moment */
 export function kubeletOptionsOf(
@@ -72,6 +72,10 @@ export function kubeletOptionsOf(
       fallbackToFreePort: true,
       onListening: (_, opened) => {
         listener = opened;
+        const { port } = opened.address as { port: number };
+        // Only the machine's first node has had its ports claimed by the start.
+        const proxy = host.index > 0 ? proxyListeners : [];
+        new PortClaims(host.id).listen("node", [kubeletListener(port), ...proxy]);
       },
     },
     clusterDNS: [nthAddressInCidr(cluster.serviceCidr, 10)],
@@ -144,6 +148,7 @@ export function proxyOptionsOf(
     sessionFile: join(host.runDir, "proxy-sessions.json"),
     hostRoutedCidrs: usedCidrsWithin(cluster.serviceCidr),
     setSysctl: kernel.setSysctl,
+    avoidsRouteLocalnet: guardOf(host)?.settings?.hasFuse === false,
     // The health and metrics endpoints use upstream's ports.
     status: {
       health: [host.address, "127.0.0.1"].map((host) => ({ host, port: PROXY_HEALTH_PORT })),

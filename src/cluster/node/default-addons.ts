@@ -1,6 +1,8 @@
 // The add-ons of a node of `kubun up` or `kubun join`, which run for as long as the node does.
 import { openKubelet } from "../../components/kubelet/open.ts";
 import { openProxy } from "../../components/proxy/open.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
+import { type Listener, onAddress } from "../../network/model/ports.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
@@ -26,6 +28,16 @@ function createProxy(
   const { health = [], status = [] } = overrides?.proxy?.(proxyOptions).status ?? {};
   const chosen = [...health, ...status].filter(({ flag }) => flag !== undefined);
   guard?.publish(chosen.map(({ port }) => ({ ip: host.address, protocol: "tcp", port })));
+  const listeners = chosen.map(
+    ({ host, port }): Listener => ({
+      owner: "kube-proxy",
+      protocol: "tcp",
+      port,
+      ...onAddress(host),
+      others: "anyone",
+    }),
+  );
+  new PortClaims(host.id).listen("proxy", listeners);
   const onInformers = guard?.watchServices.bind(guard);
   return openProxy({ ...proxyOptions, onInformers }, overrides?.proxy);
 }

@@ -15,7 +15,11 @@ import {
 } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Guard } from "../../network/guard/guard.ts";
-import type { GuardState } from "../../network/guard/rules.ts";
+import type { PortClaims } from "../../network/guard/port-claims.ts";
+import { PublishedSet } from "../../network/guard/published.ts";
+import type { NetworkState } from "../../network/kernel/links.ts";
+import { type GuardState, mergeStates } from "../../network/model/model.ts";
+import { Nft } from "../../network/nft.ts";
 import type { NodeNetwork } from "../../network/pod-network.ts";
 import { Resync } from "../../network/resync.ts";
 import { watchNetwork } from "../../network/watcher.ts";
@@ -26,8 +30,6 @@ import { realClock } from "../../platform/time/clock.ts";
 import {
   type GuardPart,
   hostNetworkPodPart,
-  mergeParts,
-  ownNodePart,
   peerPart,
   servicePart,
   slicePart,
@@ -35,6 +37,7 @@ import {
 
 export interface GuardReconcilerOptions {
   guard: Guard;
+  claims: Pick<PortClaims, "listen">;
   transport: ApiTransport;
   nodeName: string;
   network: Pick<NodeNetwork, "pools" | "watchRouting">;
@@ -48,7 +51,9 @@ export interface GuardReconcilerOptions {
   hasProxy: boolean;
 }
 
-type Source = "services" | "slices" | "cidrs" | "self" | "pods" | "peers";
+const ADDONS = "cluster DNS or the Ingress controller";
+
+type Source = "services" | "slices" | "cidrs" | "pods" | "peers";
 
 /** The parts of one informer's objects, by their keys. Undefined until it has synced. */
 type Parts = Map<string, Partial<GuardState>> | undefined;
@@ -67,7 +72,6 @@ export class GuardReconciler implements Component {
     services: undefined,
     slices: undefined,
     cidrs: undefined,
-    self: undefined,
     pods: undefined,
     peers: undefined,
   };
@@ -75,7 +79,14 @@ export class GuardReconciler implements Component {
   #routing: Partial<GuardState> = {};
   /** The ports that the user has opened with a flag. */
   #published: GuardState["published"] = [];
-  #recorded: GuardState | undefined;
+  /** One for each IP family. With legacy iptables there are none, and Services are in the state. */
+  readonly #sets: readonly PublishedSet[];
+  /** The machine's. */
+  #addresses: ReadonlySet<string> = new Set();
+  #network: NetworkState | undefined;
+  #rereadSlices: (() => void) | undefined;
+  /** Whether a part of the state has changed since the kernel last accepted it. */
+  #isDirty = true;
   #resync: Resync | undefined;
   #unwatch: (() => Promise<void>) | undefined;
   #problem: string | undefined;
@@ -83,11 +94,17 @@ export class GuardReconciler implements Component {
   constructor(options: GuardReconcilerOptions) {
     this.#options = options;
     this.#informers = new InformerFactory(options.transport);
+    const { name, settings } = options.guard;
+    const families = settings?.backend === "nftables" ? settings.families : [];
+    this.#sets = families.map((family) => new PublishedSet(family, name));
   }
 
   async start(): Promise<void> {
     const { guard, nodeName, network, hasProxy } = this.#options;
     const informers = this.#informers;
+    this.#addresses = this.#addressesOf(
+      Object.values(networkInterfaces()).flatMap((list = []) => list.map((a) => a.address)),
+    );
     const fieldSelector = `spec.nodeName=${nodeName},spec.hostNetwork=true`;
     this.#track("pods", informers.for(pods, { fieldSelector }), hostNetworkPodPart);
     // Only kubun's own networks label the Nodes of machines.
@@ -97,18 +114,18 @@ export class GuardReconciler implements Component {
     );
     if (!hasProxy) this.watchServices(informers);
     informers.start();
-    network.pools?.onChange(() => this.#resync?.requestSync());
+    network.pools?.onChange(() => this.#stateChanged());
     const { exported, allowedSources } = guard.state;
     if (network.watchRouting) this.#routing = { exported, allowedSources };
     network.watchRouting?.((routing) => {
       if (deepEqual(routing, this.#routing)) return;
       this.#routing = routing;
-      this.#resync?.requestSync();
+      this.#stateChanged();
     });
-    this.#unwatch = watchNetwork((state) => guard.ensure(state));
+    this.#unwatch = watchNetwork((state) => this.#followNetwork(state));
     const options = {
       clock: realClock,
-      changed: () => guard.isFlushed(),
+      changed: () => guard.isStale() || this.#sets.some((set) => set.isLost),
       failed: () => this.#problem !== undefined,
       period: Number.POSITIVE_INFINITY,
     };
@@ -117,24 +134,20 @@ export class GuardReconciler implements Component {
 
   /** Takes Services from informers that another component runs, because they can be many. */
   watchServices(informers: InformerFactory): void {
-    const { nodeName, publishesGateway } = this.#options;
-    const addresses = new Set([
-      ...Object.values(networkInterfaces()).flatMap((list = []) => list.map((a) => a.address)),
-      ...(this.#options.guard.settings?.nodeAddresses ?? []),
-    ]);
+    const { publishesGateway } = this.#options;
     this.#track("services", informers.for(services), (s) => servicePart(s, publishesGateway));
-    this.#track("slices", informers.for(endpointSlices), (slice) => slicePart(slice, addresses));
+    this.#rereadSlices = this.#track("slices", informers.for(endpointSlices), (slice) =>
+      slicePart(slice, this.#addresses),
+    );
     this.#track("cidrs", informers.for(serviceCidrs), ({ spec }) => ({
       inside: (spec?.cidrs ?? []).map((cidr) => formatNetwork(parseNetwork(cidr))),
     }));
-    const self = informers.for(nodes, { fieldSelector: `metadata.name=${nodeName}` });
-    this.#track("self", self, ownNodePart);
   }
 
   /** Opens ports of the node's IP that the guard would close. */
   publish(endpoints: GuardState["published"]): void {
     this.#published = endpoints;
-    this.#resync?.requestSync();
+    this.#stateChanged();
   }
 
   notReady(): string | undefined {
@@ -147,16 +160,43 @@ export class GuardReconciler implements Component {
     await Promise.all([this.#informers.stop(), this.#resync?.stopped, this.#unwatch?.()]);
   }
 
+  #addressesOf(listed: readonly string[]): Set<string> {
+    const ips = [...listed, ...(this.#options.guard.settings?.nodeAddresses ?? [])];
+    // Every pod's link may have one of these.
+    return new Set(ips.filter((ip) => !ip.startsWith("fe80:")));
+  }
+
+  #followNetwork(network: NetworkState): void {
+    const addresses = this.#addressesOf(
+      [...network.links.values()].flatMap((link) => link.addr_info.map(({ local }) => local)),
+    );
+    const isSame = addresses.symmetricDifference(this.#addresses).size === 0;
+    this.#addresses = addresses;
+    this.#network = network;
+    if (!isSame) this.#rereadSlices?.();
+    this.#stateChanged();
+  }
+
+  #stateChanged(): void {
+    this.#isDirty = true;
+    this.#resync?.requestSync();
+  }
+
+  /** Returns a function that computes the parts again. */
   #track<T extends KubeObject>(
     name: Source,
     informer: Informer<T>,
     partOf: (object: T) => GuardPart,
-  ): void {
+  ): () => void {
     const parts: Parts = new Map();
+    const sets = name === "services" ? this.#sets : [];
     const set = (key: string, part: GuardPart): void => {
-      if (deepEqual(parts.get(key), part)) return;
+      const before = parts.get(key);
+      if (deepEqual(before, part)) return;
       if (part) parts.set(key, part);
       else parts.delete(key);
+      for (const each of sets) each.replace(before?.published ?? [], part?.published ?? []);
+      if (sets.length === 0) this.#isDirty = true;
       if (this.#parts[name] === parts) this.#resync?.requestSync();
     };
     informer.on({
@@ -167,8 +207,11 @@ export class GuardReconciler implements Component {
     void Promise.race([informer.synced, informer.unserved]).then(() => {
       if (this.#abort.signal.aborted) return;
       this.#parts[name] = parts;
-      this.#resync?.requestSync();
+      this.#stateChanged();
     });
+    return () => {
+      for (const object of informer.lister.list()) set(keyOf(object), partOf(object));
+    };
   }
 
   /** Undefined until all objects are known. A part of them would close what is open. */
@@ -179,27 +222,39 @@ export class GuardReconciler implements Component {
     const pools = network.pools?.cidrs ?? [];
     const inside = (guard.settings?.inside ?? []).map(parseNetwork);
     // The nodes of `--nodes` have addresses inside the cluster.
-    const peers = mergeParts([...this.#parts.peers!.values()])
+    const peers = mergeStates([...this.#parts.peers!.values()])
       .allowedSources.map(parseNetwork)
       .filter(({ family, base }) => !inside.some((cidr) => contains(cidr, { family, value: base })))
       .map(formatNetwork);
     const remotePods = isRouted && peers.length > 0 ? [...podCidrs, ...pools] : [];
-    const { peers: _, ...others } = this.#parts;
-    return mergeParts([
-      ...Object.values(others).flatMap((parts) => [...parts!.values()]),
+    const { services, slices, cidrs, pods } = this.#parts;
+    const sources = [slices, cidrs, pods, ...(this.#sets.length > 0 ? [] : [services])];
+    return mergeStates([
+      ...sources.flatMap((parts) => [...parts!.values()]),
       { inside: pools, allowedSources: [...peers, ...remotePods], published: this.#published },
       this.#routing,
     ]);
   }
 
   async #sync(): Promise<void> {
-    const { guard } = this.#options;
+    const { guard, claims } = this.#options;
+    const isDirty = this.#isDirty || this.#problem !== undefined;
+    this.#isDirty = false;
     try {
-      const state = this.#state();
-      const isNew = state !== undefined && !deepEqual(state, this.#recorded);
-      if (isNew) guard.setState(state);
-      if (isNew || this.#problem !== undefined || guard.isFlushed()) await guard.ensure();
-      this.#recorded = state;
+      const state = isDirty ? this.#state() : undefined;
+      if (state)
+        claims.listen(
+          "addons",
+          state.closed.map(({ ip, ...port }) => ({ ...port, address: ip, owner: ADDONS })),
+        );
+      const isNew = state !== undefined && !deepEqual(state, guard.state);
+      if (isDirty || guard.isStale())
+        await guard.ensure(this.#network, isNew ? state : undefined).catch(async (error) => {
+          // The last state that the kernel accepted must still return after a flush.
+          if (isNew) await guard.ensure(this.#network);
+          throw error;
+        });
+      if (this.#parts.services) for (const set of this.#sets) await set.apply(new Nft());
       this.#problem = undefined;
       this.#failureLog.succeeded();
     } catch (error) {

@@ -5,13 +5,7 @@ import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { SIMULATED_NODE_NETWORK } from "../../api/rules/simulated.ts";
 import { GATEWAY_SERVICE_LABEL } from "../../api/rules/well-known.ts";
 import { DNS_SLICE_MANAGER, MANAGED_BY_LABEL } from "../model/dns-slice.ts";
-import {
-  hostNetworkPodPart,
-  ownNodePart,
-  peerPart,
-  servicePart,
-  slicePart,
-} from "./guard-state.ts";
+import { hostNetworkPodPart, peerPart, servicePart, slicePart } from "./guard-state.ts";
 
 const tcp = (port: number) => ({ protocol: "tcp", port });
 const ofGateway = { [GATEWAY_SERVICE_LABEL]: "" };
@@ -32,19 +26,16 @@ test("the machine's endpoints are open to pods, and those of add-ons closed to o
     const slice = { metadata: { labels }, endpoints, ports: [{ port: 53 }, {}] };
     return slicePart(slice as discovery.EndpointSlice, new Set(["192.0.2.1"]));
   };
-  expect(partOf({})).toEqual({ ownPorts: [tcp(53)], closed: [] });
+  expect(partOf({})).toEqual({ endpoints: [{ ip: "192.0.2.1", ...tcp(53) }] });
   for (const labels of [ofGateway, { [MANAGED_BY_LABEL]: DNS_SLICE_MANAGER }])
     expect(partOf(labels)?.closed).toEqual([{ ip: "192.0.2.1", ...tcp(53) }]);
   expect(partOf(ofGateway, "10.244.0.2")).toBeUndefined();
 });
 
-test("the ports of the kubelet and of pods on the host's network are open to pods", () => {
+test("the ports of pods on the host's network are open to pods", () => {
   const pod = (ports: object[]) => ({ spec: { containers: [{ ports }] } }) as core.Pod;
   expect(hostNetworkPodPart(pod([{ containerPort: 9100 }]))).toEqual({ ownPorts: [tcp(9100)] });
   expect(hostNetworkPodPart(pod([]))).toBeUndefined();
-  const status = { daemonEndpoints: { kubeletEndpoint: { Port: 10251 } } };
-  expect(ownNodePart({ status } as core.Node)).toEqual({ ownPorts: [tcp(10251)] });
-  expect(ownNodePart({} as core.Node)).toBeUndefined();
 });
 
 test("another node is let in from its machine's and its internal addresses, if it is real", () => {

@@ -7,7 +7,8 @@ import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { GATEWAY_SERVICE_LABEL } from "../../api/rules/well-known.ts";
-import { asCidr, type GuardState, type Port } from "../../network/guard/rules.ts";
+import { asCidr, type GuardState } from "../../network/model/model.ts";
+import type { Port } from "../../network/model/ports.ts";
 import { DNS_SLICE_MANAGER, MANAGED_BY_LABEL } from "../model/dns-slice.ts";
 
 /** Undefined if the object adds nothing, as most do. */
@@ -47,12 +48,12 @@ export function slicePart(
   const { metadata, endpoints } = slice;
   const ips = (endpoints ?? []).flatMap((e) => e.addresses.filter((ip) => addresses.has(ip)));
   if (ips.length === 0) return undefined;
-  const ownPorts = usablePorts(slice).map(({ protocol, port }) => portOf(protocol, port));
+  const ports = usablePorts(slice).map(({ protocol, port }) => portOf(protocol, port));
+  const sockets = ips.flatMap((ip) => ports.map((port) => ({ ip, ...port })));
   const { labels = {} } = metadata;
   const isAddon =
     labels[GATEWAY_SERVICE_LABEL] !== undefined || labels[MANAGED_BY_LABEL] === DNS_SLICE_MANAGER;
-  const closed = isAddon ? ips.flatMap((ip) => ownPorts.map((port) => ({ ip, ...port }))) : [];
-  return { ownPorts, closed };
+  return isAddon ? { closed: sockets } : { endpoints: sockets };
 }
 
 export function hostNetworkPodPart({ spec }: core.Pod): GuardPart {
@@ -60,12 +61,6 @@ export function hostNetworkPodPart({ spec }: core.Pod): GuardPart {
     ports.map(({ protocol, containerPort }) => portOf(protocol, containerPort)),
   );
   return ownPorts.length > 0 ? { ownPorts } : undefined;
-}
-
-/** The kubelet takes another port if its own is in use. */
-export function ownNodePart({ status }: core.Node): GuardPart {
-  const port = status?.daemonEndpoints?.kubeletEndpoint?.Port;
-  return port ? { ownPorts: [portOf("TCP", port)] } : undefined;
 }
 
 /** Another node may reach everything, from the addresses that it reports. */
@@ -77,12 +72,3 @@ export function peerPart(node: core.Node): GuardPart {
   ]);
   return ips.length > 0 ? { allowedSources: ips.map(asCidr) } : undefined;
 }
-
-export const mergeParts = (parts: readonly Partial<GuardState>[]): GuardState => ({
-  inside: parts.flatMap((part) => part.inside ?? []),
-  allowedSources: parts.flatMap((part) => part.allowedSources ?? []),
-  closed: parts.flatMap((part) => part.closed ?? []),
-  ownPorts: parts.flatMap((part) => part.ownPorts ?? []),
-  published: parts.flatMap((part) => part.published ?? []),
-  exported: parts.flatMap((part) => part.exported ?? []),
-});

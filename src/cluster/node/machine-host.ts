@@ -1,4 +1,3 @@
-import { bridgeName } from "../../network/bridge.ts";
 import { ensurePodBridge } from "../machine/bridge.ts";
 import { guardJoinedMachine } from "../machine/guard.ts";
 import { firewallReconciler } from "../machine/prepare.ts";
@@ -37,14 +36,7 @@ export async function machineHost(
       const node = { address, podCidrs: isShared ? [] : podCidrs };
       const guard = await guardJoinedMachine(cluster, network, node.podCidrs);
       await ensurePodBridge(cluster, node);
-      return [
-        await firewallReconciler(
-          cluster,
-          [bridgeName(cluster.id), ...network.links(cluster.id)],
-          node,
-          guard,
-        ),
-      ];
+      return [await firewallReconciler(cluster, node, guard)];
     },
   };
 }

@@ -1,6 +1,5 @@
 // Connects this machine's node to the nodes on other machines: tracks the uplink interface, and
-// reconciles routes and firewall rules for those nodes. It does nothing in a single-machine
-// cluster.
+// reconciles the routes to those nodes. It does nothing in a single-machine cluster.
 
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
@@ -10,7 +9,6 @@ import { MACHINE_LABEL, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { Firewall } from "../../network/firewall/firewall.ts";
 import type { NodeNetwork, UnderlayRequirements, Uplink } from "../../network/pod-network.ts";
 import { Resync } from "../../network/resync.ts";
 import { watchNetwork } from "../../network/watcher.ts";
@@ -20,24 +18,16 @@ import { logger } from "../../platform/log.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import { isControlPlaneUp } from "../control-plane/machines/records.ts";
 import { readSettings } from "../credentials/tokens/published.ts";
-import { guardOf } from "../machine/guard.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
-import { cidrsOf } from "../model/dual-stack.ts";
-import { machineFirewallTag } from "../model/node-layout.ts";
 import { requestRestart } from "../processes/restart.ts";
 import type { Host } from "./host.ts";
 import { NetworkProbe } from "./network-probe.ts";
 import type { MachineNetworkStatus } from "./node-patch.ts";
-import { firewallOpenings, type Peer, peersOf } from "./peers.ts";
+import { type Peer, peersOf } from "./peers.ts";
 import { podCidrsOf } from "./registration.ts";
 
 const log = logger("machine-network");
 
-/**
- * The resync period in milliseconds. Changes to legacy iptables rules produce no event, so only a
- * resync detects them.
- */
-const PERIOD = 15_000;
 /**
  * How long a pod network outage must last, in milliseconds, before NetworkUnavailable becomes
  * Unknown (`reported`) and then True (`confirmed`), which keeps new pods off the node. `confirmed`
@@ -57,7 +47,6 @@ export interface MachineLinksOptions {
   cluster: ClusterSettings;
   networkRequirements: UnderlayRequirements;
   network: NodeNetwork;
-  kubeletPort(): number;
   /**
    * Whether host endpoint policies may drop the probe, which the host sends, even though pod
    * traffic works.
@@ -80,7 +69,6 @@ export class MachineLinks implements Component {
    * nodes, the peers must be recomputed.
    */
   readonly #settings: Informer<core.ConfigMap> | undefined;
-  readonly #firewall: Firewall;
   readonly #probe: NetworkProbe;
   readonly #abort = new AbortController();
   readonly #initialSync = Promise.withResolvers<void>();
@@ -88,15 +76,12 @@ export class MachineLinks implements Component {
   #cluster: ClusterSettings;
   #uplink: Uplink;
   #onUplink: (uplink: Uplink) => void = () => {};
-  #appliedFirewall: { rules: readonly string[]; generation: number | undefined } | undefined;
   #resync: Resync | undefined;
   #unwatch: (() => Promise<void>) | undefined;
   #lastSyncedPeers: readonly Peer[] | undefined;
   #hasChosenUplink = false;
   #isKernelChanged = false;
   #problem: string | undefined;
-  /** The part of `#problem` that cuts pods off. */
-  #connectError: string | undefined;
   #outageSince: number | undefined;
 
   constructor(options: MachineLinksOptions) {
@@ -112,7 +97,6 @@ export class MachineLinks implements Component {
         fieldSelector: `metadata.name=${name}`,
       });
     this.#cluster = options.cluster;
-    this.#firewall = new Firewall(machineFirewallTag(options.host.id));
     this.#probe = new NetworkProbe(
       () => this.#peers.find(({ probeTarget }) => probeTarget),
       options.networkRequirements.requirement,
@@ -196,7 +180,6 @@ export class MachineLinks implements Component {
     };
     this.#settings?.on({ add: onSettings, update: (_, configMap) => onSettings(configMap) });
     this.#settings?.start();
-    this.#options.network.pools?.onChange(() => this.#resync?.requestSync());
     void this.#informer.synced.then(onChange);
   }
 
@@ -204,7 +187,7 @@ export class MachineLinks implements Component {
     return this.#problem ?? this.#probe.problem;
   }
 
-  /** Stops syncing. Routes and firewall rules stay in place, because pods keep running. */
+  /** Stops syncing. Routes stay in place, because pods keep running. */
   async stop(): Promise<void> {
     this.#abort.abort();
     this.#initialSync.resolve();
@@ -222,7 +205,7 @@ export class MachineLinks implements Component {
   }
 
   #outage(): MachineNetworkStatus["outage"] {
-    const message = this.#connectError ?? this.#probe.problem;
+    const message = this.#problem ?? this.#probe.problem;
     this.#outageSince =
       message === undefined ? undefined : (this.#outageSince ?? realClock.elapsed());
     const age = realClock.elapsed() - (this.#outageSince ?? 0);
@@ -239,14 +222,11 @@ export class MachineLinks implements Component {
       this.#isKernelChanged = true;
       this.#resync?.requestSync();
     });
-    const changed = (): boolean =>
-      this.#firewall.generation() !== this.#appliedFirewall?.generation &&
-      this.#problem === undefined;
     const options = {
       clock: realClock,
-      changed,
+      changed: () => false,
       failed: () => this.#problem !== undefined,
-      period: PERIOD,
+      period: Number.POSITIVE_INFINITY,
     };
     this.#resync = new Resync(options, () => this.#sync(), this.#abort.signal);
   }
@@ -258,30 +238,23 @@ export class MachineLinks implements Component {
 
   async #sync(): Promise<void> {
     const peers = this.#peers;
-    const failureOf = (work: Promise<void>): Promise<string | undefined> =>
-      work.then(
+    if (this.#isKernelChanged || this.#problem || peers !== this.#lastSyncedPeers) {
+      this.#isKernelChanged = false;
+      this.#lastSyncedPeers = peers;
+      this.#problem = await this.#connect(peers).then(
         () => undefined,
         ({ message }: Error) => message,
       );
-    if (this.#isKernelChanged || this.#connectError || peers !== this.#lastSyncedPeers) {
-      this.#isKernelChanged = false;
-      this.#lastSyncedPeers = peers;
-      this.#connectError = await failureOf(this.#connect(peers));
     }
-    const failures = [this.#connectError, await failureOf(this.#openFirewall(peers))].filter(
-      (failure) => failure !== undefined,
-    );
     this.#initialSync.resolve();
     this.#options.onSynced();
     if (peers.some(({ probeTarget }) => probeTarget)) this.#probe.start();
-    const problem = failures.join("; ") || undefined;
-    if (problem)
+    if (this.#problem)
       this.#failureLog.failed(
         "Failed to connect this node with the other machines; will retry",
-        problem,
+        this.#problem,
       );
     else this.#failureLog.succeeded();
-    this.#problem = problem;
   }
 
   async #connect(peers: readonly Peer[]): Promise<void> {
@@ -306,24 +279,6 @@ export class MachineLinks implements Component {
     });
     this.#uplink = uplink;
     this.#onUplink(uplink);
-  }
-
-  async #openFirewall(peers: readonly Peer[]): Promise<void> {
-    const { networkRequirements: network, host, cluster, kubeletPort } = this.#options;
-    const podAddress = host.podCidrs && host.address;
-    const rules = firewallOpenings(peers, {
-      network,
-      hostId: host.id,
-      kubeletPort: kubeletPort(),
-      podCidrs: cidrsOf(cluster, "podCidr"),
-      pools: this.#options.network.pools?.cidrs,
-      podAddress,
-      isGuarded: guardOf(host) !== undefined,
-    });
-    const generation = this.#firewall.generation();
-    if (generation !== undefined && deepEqual(this.#appliedFirewall, { rules, generation })) return;
-    await this.#firewall.allowOnly(rules);
-    this.#appliedFirewall = { rules, generation };
   }
 
   /**

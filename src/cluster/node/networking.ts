@@ -6,6 +6,7 @@ import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { FlowsOnDemand } from "../../components/calico/flows-on-demand.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
 import type { NodeNetwork, PodNetwork, Uplink } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
@@ -141,6 +142,7 @@ async function startGuardReconciler(
   return background.start(
     new GuardReconciler({
       guard,
+      claims: new PortClaims(host.id),
       transport: credentials.agent,
       nodeName: credentials.nodeName,
       network,

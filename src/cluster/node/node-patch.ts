@@ -1,6 +1,7 @@
 // Computes what a node adds to its Node object, besides what the kubelet writes.
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
+import { FIREWALL_ANNOTATION } from "../../api/rules/node-firewall.ts";
 import {
   MACHINE_ADDRESS_ANNOTATION,
   MACHINE_LABEL,
@@ -101,6 +102,7 @@ export function nodePatch(
   now: number,
   proxyMode?: ProxyMode,
   policySupport?: PolicySupport,
+  firewall?: string,
 ): object | undefined {
   const { uid, labels: currentLabels, annotations: currentAnnotations } = node.metadata;
   const toRestore = saved?.uid === uid ? undefined : saved;
@@ -115,6 +117,7 @@ export function nodePatch(
     ...currentAnnotations,
     [PROXY_MODE_ANNOTATION]: proxyMode === "userspace" ? proxyMode : undefined,
     [POLICIES_ANNOTATION]: policySupport,
+    [FIREWALL_ANNOTATION]: firewall,
     ...(machine && { [MACHINE_ADDRESS_ANNOTATION]: machine.addresses }),
   });
   const network = machine && networkCondition(node, machine, now);

@@ -35,6 +35,8 @@ export interface NodeReconcilerOptions {
    * in a network namespace.
    */
   machineNetworkStatus(): MachineNetworkStatus | undefined;
+  /** The value of FIREWALL_ANNOTATION. */
+  firewallReport(): string | undefined;
   proxyMode(): ProxyMode;
   allowsUnenforcedPolicies: boolean;
   hasFlannel: boolean;
@@ -53,6 +55,7 @@ export class NodeReconciler implements Component {
   readonly #file: string;
   #saved: UserMetadata | undefined;
   #machine: MachineNetworkStatus | undefined;
+  #firewall: string | undefined;
   #resync: Resync | undefined;
   #failure: string | undefined;
 
@@ -66,8 +69,9 @@ export class NodeReconciler implements Component {
   }
 
   async start(): Promise<void> {
-    const { machineNetworkStatus, syncNode, onPodCidrsAssigned } = this.#options;
-    const changed = (): boolean => !deepEqual(machineNetworkStatus(), this.#machine);
+    const { machineNetworkStatus, firewallReport, syncNode, onPodCidrsAssigned } = this.#options;
+    const changed = (): boolean =>
+      !deepEqual(machineNetworkStatus(), this.#machine) || firewallReport() !== this.#firewall;
     const options = {
       clock: realClock,
       changed,
@@ -101,6 +105,7 @@ export class NodeReconciler implements Component {
     const { transport, nodeName, machineNetworkStatus, proxyMode } = this.#options;
     const node = this.#informer.lister.get(nodeName);
     this.#machine = machineNetworkStatus();
+    this.#firewall = this.#options.firewallReport();
     if (!node) return;
     try {
       const patch = nodePatch(
@@ -110,6 +115,7 @@ export class NodeReconciler implements Component {
         realClock.now(),
         proxyMode(),
         this.#policySupport(),
+        this.#firewall,
       );
       // The agent may update only its Node's status, but that subresource also carries the
       // metadata.

@@ -11,11 +11,11 @@ import { ComponentGroup } from "../../platform/component-group.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { urlPort } from "../../platform/url-port.ts";
 import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { layerSharing } from "../images/layer-sharing.ts";
 import { importRestoredImages } from "../images/restored.ts";
+import { guardOf } from "../machine/guard.ts";
 import { distributionOf } from "../model/distribution.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
 import { addonPodsDir, cniConfDirOf } from "../model/node-layout.ts";
@@ -23,7 +23,7 @@ import { Access, grantAccess } from "../model/owner.ts";
 import type { Progress } from "../processes/progress.ts";
 import { requestRestart } from "../processes/restart.ts";
 import type { NodeAddons } from "./addons.ts";
-import { KUBELET_PORT, kubeletOptionsOf, proxyOptionsOf } from "./component-options.ts";
+import { kubeletOptionsOf, proxyOptionsOf } from "./component-options.ts";
 import type { NodeContext, NodeDescription } from "./context.ts";
 import type { PolicyAgent } from "./datapath.ts";
 import { HostDnsRelay } from "./host-dns-relay.ts";
@@ -269,10 +269,10 @@ async function startReconcilers(
       cluster: settings.cluster,
       networkRequirements,
       network,
-      kubeletPort: () => (state.kubelet?.address ? urlPort(state.kubelet.address) : KUBELET_PORT),
       mayBlockProbes: () => state.policies?.hasHostEndpoints ?? false,
       onSynced: () => state.reconciler?.syncNow(),
     });
+  const guard = guardOf(host);
   state.reconciler = new NodeReconciler({
     transport: agent,
     nodeName,
@@ -282,6 +282,7 @@ async function startReconcilers(
     allowsUnenforcedPolicies: host.allowUnenforcedPolicies === true,
     hasFlannel: settings.cluster.network?.name === "flannel",
     machineNetworkStatus: () => links?.networkStatus,
+    firewallReport: () => guard?.firewallReport,
     syncNode: () => state.kubelet?.current?.syncNode(),
     onPodCidrsAssigned: (cidrs) =>
       mayChangePodCidr &&

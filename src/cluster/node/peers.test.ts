@@ -1,10 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
-import { planChangeWithPruning } from "../../network/firewall/chains.ts";
-import { iptablesCommands, parseChains } from "../../network/firewall/legacy.ts";
-import { udpOverlayRequirements } from "../../network/pod-network.ts";
-import { firewallOpenings, peersOf } from "./peers.ts";
+import { peersOf } from "./peers.ts";
 
 const cluster = {
   clusterId: "0badcafe",
@@ -39,50 +36,5 @@ test("a node gets no route for addresses that are not its own", () => {
     ["thief"],
     ["outside"],
     ["twin"],
-  ]);
-});
-
-test("iptables lets in the ports of the current machines, and loses the rules of those that left", () => {
-  const peers = peersOf(
-    [node("first", 1, "192.0.2.1,2001:db8::1", "10.244.0.0/24")],
-    self,
-    cluster,
-  );
-  const openings = firewallOpenings(peers, {
-    network: udpOverlayRequirements(8472),
-    hostId: "a",
-    kubeletPort: 10250,
-    podCidrs: [cluster.podCidr],
-    podAddress: undefined,
-    isGuarded: true,
-  });
-  const calls = (rules: string) =>
-    parseChains(`-P INPUT DROP\n-P FORWARD DROP\n${rules}`, "tag").flatMap((chain) =>
-      iptablesCommands(
-        chain.name,
-        planChangeWithPruning(chain, openings) ?? { remove: [], add: [] },
-        "tag",
-      ),
-    );
-  const added = calls("");
-  expect(added.map((call) => call.slice(0, 8).join(" "))).toEqual([
-    "-A INPUT -s 192.0.2.1 -p tcp --dport 10250",
-    "-A INPUT -s 192.0.2.1 -p udp --dport 8472",
-  ]);
-  const listed = added
-    .map((call) => call.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" "))
-    .join("\n");
-  expect(calls(listed)).toEqual([]);
-  expect(
-    calls(
-      `${listed}\n-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7 udp 8472" -j ACCEPT`,
-    ),
-  ).toEqual([
-    [
-      ..."-D INPUT -s 192.0.2.7/32 -m comment --comment".split(" "),
-      "tag from 192.0.2.7 udp 8472",
-      "-j",
-      "ACCEPT",
-    ],
   ]);
 });

@@ -1,4 +1,4 @@
-// Derives the cluster's other machines from their Nodes, and the firewall openings that they need.
+// Derives the cluster's other machines from their Nodes.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
@@ -13,8 +13,7 @@ import {
   parseNetwork,
 } from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
-import { formatInputMatch, whenMarked } from "../../network/firewall/chains.ts";
-import type { PeerMachine, UnderlayRequirements } from "../../network/pod-network.ts";
+import type { PeerMachine } from "../../network/pod-network.ts";
 import { type ClusterSettings, hasSeveralHosts } from "../model/cluster-settings.ts";
 import { cidrsOf, isIPv6Only } from "../model/dual-stack.ts";
 import { podCidrsOf } from "./registration.ts";
@@ -84,55 +83,4 @@ export function peersOf(
       },
     ];
   });
-}
-
-export interface FirewallOpeningOptions {
-  network: UnderlayRequirements;
-  /** The ID in the names of this machine's links. */
-  hostId: string;
-  kubeletPort: number;
-  /** The cluster's pod CIDRs. */
-  podCidrs: readonly string[];
-  /** Further CIDRs of pods. */
-  pools?: readonly string[] | undefined;
-  /** The node's address, if that is in the pod network. */
-  podAddress: string | undefined;
-  /** Whether the machine's guard marks the packets to the cluster's own ports. */
-  isGuarded: boolean;
-}
-
-/** Returns the openings in the form that `Firewall.open` takes. */
-export function firewallOpenings(
-  peers: readonly Peer[],
-  {
-    network,
-    hostId,
-    kubeletPort,
-    podCidrs,
-    pools = [],
-    podAddress,
-    isGuarded,
-  }: FirewallOpeningOptions,
-): string[] {
-  if (peers.length === 0) return [];
-  const toOwnPorts = (peer: string): string => (isGuarded ? whenMarked(peer) : peer);
-  const fromPeers = peers.flatMap(({ address, addressV6 }) => [
-    // metrics-server and Prometheus scrape the kubelet.
-    formatInputMatch({ source: address, protocol: "tcp", port: kubeletPort }),
-    ...[address, ...(addressV6 && podCidrs.length > 1 ? [addressV6] : [])].flatMap((source) =>
-      network.ports.map((port) => formatInputMatch({ source, ...port })),
-    ),
-    // hostNetwork pods of other machines reach the API server and DNS at this address.
-    ...(network.isRouted && podAddress
-      ? [toOwnPorts(formatInputMatch({ source: address, destination: podAddress }))]
-      : []),
-  ]);
-  // Remote pods get the same access as local ones.
-  const fromPods = network.isRouted
-    ? [...new Set([...podCidrs, ...pools])].flatMap((source) => [
-        source,
-        toOwnPorts(formatInputMatch({ source })),
-      ])
-    : [];
-  return [...(network.links?.(hostId) ?? []).map(toOwnPorts), ...fromPods, ...fromPeers];
 }

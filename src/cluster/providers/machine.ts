@@ -4,7 +4,6 @@ import { existsSync } from "node:fs";
 import { familyOf } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { Firewall } from "../../network/firewall/firewall.ts";
-import { Guard } from "../../network/guard/guard.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { removeBridge } from "../machine/bridge.ts";
 import {
@@ -14,6 +13,7 @@ import {
   ipv6OverlapWarnings,
 } from "../machine/choose-networks.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
+import { newGuard } from "../machine/guard.ts";
 import { hostNamespace, removeHosts } from "../machine/hosts/namespaces.ts";
 import { localClusterAllocations } from "../machine/neighbours.ts";
 import { unmountRuntimeFs } from "../machine/runtime-fs.ts";
@@ -24,7 +24,6 @@ import { podNetwork } from "../model/network-choice.ts";
 import {
   cgroupRootOf,
   flowTable,
-  guardTable,
   hostDnsTable,
   machineFirewallTag,
   podCidrOf,
@@ -78,7 +77,6 @@ async function cleanUpMachine(
     const proxy = await import("../../proxy/mod.ts");
     const tables = await import("../../network/policy-tables.ts");
     await proxy.cleanup(proxyTable(cluster.id));
-    await new Firewall(machineFirewallTag(cluster.id)).removeRules();
     for (const table of [policyTable, flowTable, hostDnsTable])
       await tables.cleanup(table(cluster.id));
     await removeBridge(cluster.id);
@@ -90,8 +88,10 @@ async function cleanUpMachine(
     });
     await removeCgroup(cgroupRootOf(cluster.id));
   }
-  if (nodeCount > 0 || (cluster.controlPlanes ?? 1) > 1)
-    await new Guard(guardTable(cluster), cluster.runDir).remove();
+  if (nodeCount > 0 || (cluster.controlPlanes ?? 1) > 1) {
+    await new Firewall(machineFirewallTag(cluster.id)).removeRules();
+    await newGuard(cluster).remove();
+  }
   unmountRuntimeFs(dir);
 }
 

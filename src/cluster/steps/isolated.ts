@@ -12,6 +12,7 @@ import { startControlPlaneOnNode } from "../control-plane/on-node.ts";
 import type { ControlPlane, ControlPlaneNode } from "../control-plane/start.ts";
 import { ensurePodBridge } from "../machine/bridge.ts";
 import { freePort } from "../machine/choose-port.ts";
+import { claimListeners, listenersOf } from "../machine/cluster-listeners.ts";
 import { type HostNetwork, hostNetworkOf } from "../machine/hosts/addresses.ts";
 import { ensureHostNamespaces, enterBridgeHostCommand } from "../machine/hosts/namespaces.ts";
 import { nodeHostsFile } from "../machine/namespaces/port-protocol.ts";
@@ -127,6 +128,9 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
   const { dir, cluster, group, progress } = context;
   const network = await podNetwork(cluster);
   await prepareForPods(dir, cluster, network, progress);
+  const port = cluster.firstNodeIp ? API_SERVER_PORT : cluster.port;
+  const bindAddress = BIND_LOCAL;
+  claimListeners(cluster, listenersOf({ ...cluster, port, bindAddress }, [network]));
   const net = hostNetworkOf(cluster, cluster.hostCidr!);
   publishNodeNames(cluster, net);
   const nodeAddress = (index: number) => addressOf(cluster, net, index);

@@ -63,8 +63,7 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
     nodeIp,
     hosts,
     nodeHosts,
-    firewallOpened:
-      links.length > 0 ? openFirewall(context, network, links, hosts, guard) : undefined,
+    firewallOpened: links.length > 0 ? openFirewall(context, network, hosts, guard) : undefined,
   };
 }
 
@@ -88,7 +87,6 @@ const closeMachine = (
 async function openFirewall(
   context: StartupContext,
   network: PodNetwork | undefined,
-  links: readonly string[],
   hosts: PreparedMachine["hosts"],
   guard: Guard | undefined,
 ): Promise<FirewallReconciler> {
@@ -99,7 +97,6 @@ async function openFirewall(
     (await (await import("../machine/hosts/replica-egress.ts")).replicaEgress(cluster, hosts));
   const reconciler = await firewallReconciler(
     cluster,
-    links,
     network && firstNode(context),
     guard,
     ensureEgress,

@@ -112,6 +112,13 @@ export class HostPorts {
     });
   }
 
+  /** The addresses and ports on which it listens. */
+  get sockets(): { address: string; port: number }[] {
+    return [...this.#ports.values()].flatMap(({ number: port }) =>
+      this.#addresses.map((address) => ({ address, port })),
+    );
+  }
+
   /** @param pods this node's pods, whose host ports are avoided */
   async update(frontends: readonly Frontend[], pods: readonly core.Pod[]): Promise<void> {
     if (this.#addresses.length === 0) return;

@@ -24,6 +24,6 @@ export interface ServingOptions {
    */
   onListening?(
     hosts: () => readonly string[],
-    listener: Pick<Http2Listener, "useCertificate" | "useClientCa">,
+    listener: Pick<Http2Listener, "address" | "useCertificate" | "useClientCa">,
   ): void;
 }

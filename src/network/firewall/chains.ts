@@ -4,6 +4,7 @@
 
 import type { Family } from "../../api/rules/ip.ts";
 import { familyOf } from "../../api/rules/ip.ts";
+import type { InputMatch } from "../model/openings.ts";
 
 export interface FirewallRule {
   /** The rule's nftables handle or iptables position. */
@@ -62,41 +63,20 @@ export function blocksAll(
 export interface Match {
   direction: "in" | "out";
   peer: string;
-  /** Only packets with INPUT_MARK match. */
-  needsMark?: true;
 }
 
 /**
- * The bit of the packet mark with which a cluster's guard selects the packets to the machine that
- * the cluster needs. A rule that tested conntrack itself would make iptables refuse its own table.
+ * The peer for the packets that have ACCEPTED_MARK, in input and forwarding. A rule that tested
+ * conntrack itself would make iptables refuse its own table.
  */
-export const INPUT_MARK = 0x40;
+export const MARKED = "marked";
 
-/** A peer that may reach the machine only with packets that have INPUT_MARK. */
-export const whenMarked = (peer: string): string => `marked ${peer}`;
-const MARKED = /^marked /;
-export const withoutMark = (peer: string): string => peer.replace(MARKED, "");
-
-/** Matches packets addressed to the host itself (the input hook), from a source IP or CIDR. */
-export interface InputMatch {
-  source: string;
-  destination?: string | undefined;
-  protocol?: string | undefined;
-  port?: number | undefined;
-}
+/** A peer for the machine's own packets to an interface. */
+export const sentTo = (link: string): string => `to ${link}`;
 
 /** Formats a peer such as "from 10.0.0.2 udp 8472" or "from 10.0.0.2 to 10.244.0.1". */
 export const formatInputMatch = ({ source, destination, protocol, port }: InputMatch): string =>
   `from ${source}${destination ? ` to ${destination}` : ""}${protocol ? ` ${protocol} ${port}` : ""}`;
-
-const anySource = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
-
-/** A peer for the packets from anywhere to an address of the machine. Use it with `whenMarked`. */
-export const anyoneTo = (destination: string): string =>
-  formatInputMatch({ source: anySource[familyOf(destination)], destination });
-
-export const isAnyone = (peer: string): boolean =>
-  Object.values(anySource).includes(parseInputMatch(peer)?.source ?? "");
 
 /**
  * Parses a peer that `formatInputMatch` formatted. Returns undefined for an interface or a CIDR.
@@ -114,7 +94,7 @@ export function parseInputMatch(peer: string): InputMatch | undefined {
  * print port matches inconsistently.
  */
 export const commentOf = (tag: string, match: Match): string =>
-  match.needsMark || parseInputMatch(match.peer) ? `${tag} ${peerText(match)}` : tag;
+  match.peer === MARKED || parseInputMatch(match.peer) ? `${tag} ${match.peer}` : tag;
 
 /** Recovers the match text from a comment that `commentOf` built. */
 export const matchTextFromComment = (
@@ -138,19 +118,21 @@ function matches(
     if (parseInputMatch(peer)) return hook === "input" && families.includes(familyOf(peer));
     return !isCidr(peer) || (hook === "forward" && families.includes(familyOf(peer)));
   };
-  return peers.flatMap((text): Match[] => {
-    const peer = withoutMark(text);
+  return peers.flatMap((peer): Match[] => {
+    if (peer === MARKED) return hook === "output" ? [] : [{ direction: "in", peer }];
+    if (peer.startsWith("to "))
+      return hook === "output" ? [{ direction: "out", peer: peer.slice("to ".length) }] : [];
     if (!applies(peer)) return [];
-    if (hook === "input")
-      return [{ direction: "in", peer, ...(peer !== text && { needsMark: true }) }];
+    if (hook === "input") return [{ direction: "in", peer }];
     const outgoing: Match = { direction: "out", peer };
     return hook === "output" ? [outgoing] : [{ direction: "in", peer }, outgoing];
   });
 }
 
-const peerText = ({ peer, needsMark }: Match): string => (needsMark ? whenMarked(peer) : peer);
+export const matchText = (match: Match): string => `${match.direction} ${match.peer}`;
 
-export const matchText = (match: Match): string => `${match.direction} ${peerText(match)}`;
+export const dropsByDefault = ({ hasDropPolicy, rules }: FirewallChain): boolean =>
+  hasDropPolicy || rules.some((r) => r.blocksAll && r.kubunMatch === undefined);
 
 export interface Change {
   remove: FirewallRule[];
@@ -170,8 +152,7 @@ export function planChange(chain: FirewallChain, peers: readonly string[]): Chan
   const reachableMatches = reachable.map((r) => r.kubunMatch);
   const desired = matches(peers, chain);
   const isIncomplete =
-    (blockingIndex >= 0 || chain.hasDropPolicy) &&
-    !desired.every((m) => reachableMatches.includes(matchText(m)));
+    dropsByDefault(chain) && !desired.every((m) => reachableMatches.includes(matchText(m)));
   // Accept rules may follow, or two clusters would take the last place from each other forever.
   const firstOwn = reachable.findIndex((r) => r.kubunMatch !== undefined);
   const hidesDenial = firstOwn >= 0 && reachable.slice(firstOwn).some((r) => !r.accepts);

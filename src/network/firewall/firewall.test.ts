@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { type FirewallChain, planChange } from "./chains.ts";
+import { type FirewallChain, MARKED, planChange, planChangeWithPruning, sentTo } from "./chains.ts";
 import { iptablesCommands, parseChains } from "./legacy.ts";
 import {
   chainsOf,
@@ -305,4 +305,32 @@ test("an interface prefix needs only one rule", () => {
   ]);
   const printed = `-P FORWARD DROP\n${calls.map((call) => call.join(" ")).join("\n")}`;
   expect(planChange(parseChains(printed, "tag")[0]!, ["c0a1b*"])).toBeUndefined();
+});
+
+test("iptables lets in the current peers, and loses the rules of the others", () => {
+  const peers = [MARKED, sentTo("kb-1"), "from 192.0.2.1 udp 8472"];
+  const calls = (rules: string) =>
+    parseChains(`-P INPUT DROP\n-P FORWARD DROP\n-P OUTPUT DROP\n${rules}`, "tag").flatMap(
+      (chain) =>
+        iptablesCommands(
+          chain.name,
+          planChangeWithPruning(chain, peers) ?? { remove: [], add: [] },
+          "tag",
+        ),
+    );
+  const added = calls("");
+  expect(added.map((call) => call.join(" ").split(" -m comment")[0])).toEqual([
+    "-A INPUT -m mark --mark 80/80",
+    "-A INPUT -s 192.0.2.1 -p udp --dport 8472",
+    "-A FORWARD -m mark --mark 80/80",
+    "-A OUTPUT -o kb-1",
+  ]);
+  const listed = added
+    .map((call) => call.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" "))
+    .join("\n");
+  expect(calls(listed)).toEqual([]);
+  const stale = '-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7" -j ACCEPT';
+  expect(calls(`${listed}\n${stale}`).map((call) => call.slice(0, 4).join(" "))).toEqual([
+    "-D INPUT -s 192.0.2.7/32",
+  ]);
 });

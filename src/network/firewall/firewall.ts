@@ -7,13 +7,11 @@ import { which } from "../../platform/runtime/which.ts";
 import { lacksNftables } from "../nft.ts";
 import {
   type Change,
+  dropsByDefault,
   type FirewallChain,
-  isAnyone,
   isCidr,
   parseInputMatch,
-  planChange,
   planChangeWithPruning,
-  withoutMark,
 } from "./chains.ts";
 import { Firewalld, firewalldTable } from "./firewalld.ts";
 import { iptablesCommands, parseChains } from "./legacy.ts";
@@ -55,6 +53,8 @@ export class Firewall {
   readonly #tag: string;
   readonly #prefix: readonly string[];
   readonly #firewalld: Firewalld;
+  /** The first input chain that drops by default, as of the last `allowOnly`. */
+  droppingInput: string | undefined;
 
   /** `tag` is the rules' comment. `prefix` precedes each command, such as `ip netns exec NAME`. */
   constructor(tag: string, prefix: readonly string[] = []) {
@@ -73,18 +73,32 @@ export class Firewall {
 
   /**
    * Makes these the only peers with accept rules, and returns the names of the changed chains.
+   * @param whereOwned the peers for a table that only its own program may change
    */
-  async allowOnly(peers: readonly string[]): Promise<string[]> {
-    await this.#pruneFirewalld(peers.map(withoutMark));
-    return this.#change((chain) => planChangeWithPruning(chain, peers));
+  async allowOnly(peers: readonly string[], whereOwned = peers): Promise<string[]> {
+    await this.#pruneFirewalld(whereOwned);
+    this.droppingInput = undefined;
+    return this.#change((chain, name) => {
+      if (chain.hook === "input" && dropsByDefault(chain)) this.droppingInput ??= name;
+      return planChangeWithPruning(chain, peers);
+    }, whereOwned);
+  }
+
+  /** Whether an input chain may drop any packet. */
+  async filtersInput(): Promise<boolean> {
+    let isFound = false;
+    await this.#change(({ hook, hasDropPolicy, rules }) => {
+      isFound ||= hook === "input" && (hasDropPolicy || rules.some(({ accepts }) => !accepts));
+      return undefined;
+    });
+    return isFound;
   }
 
   /** The names of the chains that block traffic by default. */
   async blockingChains(): Promise<string[]> {
     const found: string[] = [];
-    // Test with an interface for which no rule exists.
     await this.#change((chain, name) => {
-      if (planChange(chain, [""])) found.push(name);
+      if (dropsByDefault(chain)) found.push(name);
       return undefined;
     });
     return found;
@@ -129,7 +143,7 @@ export class Firewall {
   }
 
   /** Continues if one table cannot be changed, and throws all errors at the end. */
-  async #change(decide: Decide): Promise<string[]> {
+  async #change(decide: Decide, whereOwned: readonly string[] = []): Promise<string[]> {
     const errors: Error[] = [];
     const attempt = async (change: () => Promise<string[]>) => {
       try {
@@ -142,7 +156,7 @@ export class Firewall {
     const changed: string[] = [];
     await attempt(async () => {
       for (const id of await this.#tables())
-        changed.push(...(await attempt(() => this.#changeTable(id, decide))));
+        changed.push(...(await attempt(() => this.#changeTable(id, decide, whereOwned))));
       return [];
     });
     for (const legacy of legacyPrograms)
@@ -167,7 +181,11 @@ export class Firewall {
     return JSON.parse(await this.#run(["nft", "-j", "list", ...what])) as Listing;
   }
 
-  async #changeTable(id: TableId, decide: Decide): Promise<string[]> {
+  async #changeTable(
+    id: TableId,
+    decide: Decide,
+    whereOwned: readonly string[],
+  ): Promise<string[]> {
     let listing = await this.#list("table", id.family, id.table);
     if (hidesAddressTypes(listing))
       listing = withAddressTypes(
@@ -187,10 +205,7 @@ export class Firewall {
       await this.#run(["nft", "-f", "-"], `${commands.join("\n")}\n`);
     } catch (error) {
       if (!isOwnedTableError(error)) throw error;
-      const peers = new Set(changes.flatMap(({ change }) => change.add.map((m) => m.peer)));
-      // Such a table cannot test the mark, without which a rule for anyone would be too wide.
-      const named = [...peers].filter((peer) => !isAnyone(peer));
-      return this.#allowInOwnedTable(id, listing, named);
+      return this.#allowInOwnedTable(id, listing, whereOwned);
     }
     return changes.map(({ name }) => name);
   }
@@ -210,7 +225,7 @@ export class Firewall {
       });
       return isChanged ? [id.table] : [];
     }
-    const sources = [...new Set(peers.map(sourceOf))];
+    const sources = [...new Set(peers.filter(isEssential).map(sourceOf))];
     // If the table already mentions all of them, assume that the user has allowed them manually.
     if (sources.every((source) => JSON.stringify(listing).includes(`"${source.split("/")[0]}"`)))
       return [];
@@ -256,6 +271,13 @@ export class Firewall {
       );
     return stdout;
   }
+}
+
+/** Whether the cluster itself needs a peer now. What the user publishes is then the user's to open. */
+function isEssential(peer: string): boolean {
+  const input = parseInputMatch(peer);
+  if (input) return !input.destination && !input.source.endsWith("/0");
+  return isCidr(peer) || peer.endsWith("*") || existsSync(`/proc/sys/net/ipv4/conf/${peer}`);
 }
 
 /** Returns a peer's source interface name or CIDR. A single IP becomes a /32 or /128. */

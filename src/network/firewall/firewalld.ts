@@ -8,11 +8,6 @@ import type { Listing, TableId } from "./nftables.ts";
 
 export const firewalldTable: TableId = { family: "inet", table: "firewalld" };
 
-const flagsOf = (verb: "add" | "remove", { zone, option }: Setting): string[] => [
-  `--zone=${zone}`,
-  `--${verb}-${option}`,
-];
-
 export class Firewalld {
   /** Records which of firewalld's settings are this tag's, because they have no comments. */
   readonly #file: string;
@@ -35,7 +30,7 @@ export class Firewalld {
     const settings = missing.flatMap((peer) => settingsFor(peer, zones));
     // First, so that `down` finds them after a crash.
     this.#record([...this.#recorded().filter(({ peer }) => !missing.includes(peer)), ...settings]);
-    for (const setting of settings) await this.#run(flagsOf("add", setting));
+    await this.#change("add", settings);
     return true;
   }
 
@@ -58,8 +53,15 @@ export class Firewalld {
         .filter(({ peer }) => hasRuleFor(peer, listing))
         .map((s) => [`${s.zone} ${s.option}`, s]),
     );
-    for (const setting of removed.values()) await this.#run(flagsOf("remove", setting));
+    await this.#change("remove", [...removed.values()]);
     this.#record(kept);
+  }
+
+  /** firewall-cmd is slow to start, and takes several options of one kind. */
+  async #change(verb: "add" | "remove", settings: readonly Setting[]): Promise<void> {
+    const groups = Map.groupBy(settings, ({ zone, option }) => `${zone} ${option.split("=")[0]}`);
+    for (const group of groups.values())
+      await this.#run([`--zone=${group[0]!.zone}`, ...group.map((s) => `--${verb}-${s.option}`)]);
   }
 
   #recorded(): Setting[] {

@@ -1,5 +1,6 @@
 // Parses and edits the chains of legacy iptables, which filters independently of nftables.
 import type { Family } from "../../api/rules/ip.ts";
+import { ACCEPTED_MARK } from "../model/rules.ts";
 import {
   blocksAll,
   type Change,
@@ -7,8 +8,8 @@ import {
   type FirewallChain,
   type Hook,
   hooks,
-  INPUT_MARK,
   isCidr,
+  MARKED,
   type Match,
   matchTextFromComment,
   parseInputMatch,
@@ -95,6 +96,7 @@ export function parseChains(
 }
 
 function options({ direction, peer }: Match): string[] {
+  if (peer === MARKED) return ["-m", "mark", "--mark", `${ACCEPTED_MARK}/${ACCEPTED_MARK}`];
   const from = parseInputMatch(peer);
   if (from) {
     const { source, destination, protocol, port } = from;
@@ -123,7 +125,6 @@ export function iptablesCommands(chain: string, change: Change, tag: string): st
     ...change.add.map((m, i) => [
       ...(at === undefined ? ["-A", chain] : ["-I", chain, String(at + i)]),
       ...options(m),
-      ...(m.needsMark ? ["-m", "mark", "--mark", `${INPUT_MARK}/${INPUT_MARK}`] : []),
       "-m",
       "comment",
       "--comment",

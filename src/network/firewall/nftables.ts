@@ -2,6 +2,7 @@
 // readable by iptables.
 import { isDeepStrictEqual } from "node:util";
 import type { Family } from "../../api/rules/ip.ts";
+import { ACCEPTED_MARK } from "../model/rules.ts";
 import {
   blocksAll,
   type Change,
@@ -9,8 +10,8 @@ import {
   type FirewallChain,
   type Hook,
   hooks,
-  INPUT_MARK,
   isCidr,
+  MARKED,
   type Match,
   matchTextFromComment,
   parseInputMatch,
@@ -187,6 +188,7 @@ interface ListedMatch {
 }
 
 function expression({ direction, peer }: Match): string {
+  if (peer === MARKED) return `meta mark & ${ACCEPTED_MARK} == ${ACCEPTED_MARK}`;
   const ip = peer.includes(":") ? "ip6" : "ip";
   const from = parseInputMatch(peer);
   if (from) {
@@ -204,8 +206,6 @@ function expression({ direction, peer }: Match): string {
     : `${direction === "in" ? "iifname" : "oifname"} "${peer}"`;
 }
 
-const HAS_MARK = ` meta mark & ${INPUT_MARK} == ${INPUT_MARK}`;
-
 /** Commands for `nft -f`. */
 export function commandsOf(
   { family, table }: TableId,
@@ -219,8 +219,7 @@ export function commandsOf(
     : `add rule ${where}`;
   return [
     ...change.add.map(
-      (m) =>
-        `${at} ${expression(m)}${m.needsMark ? HAS_MARK : ""} counter accept comment "${commentOf(tag, m)}"`,
+      (m) => `${at} ${expression(m)} counter accept comment "${commentOf(tag, m)}"`,
     ),
     ...change.remove.map((r) => `delete rule ${where} handle ${r.position}`),
   ];

@@ -13,7 +13,7 @@ test("the firewall is synced again if it changed, if the last sync failed, or if
     if (failure) throw new Error(failure);
     return [];
   };
-  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
+  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", () => ({ peers: [] }), {
     clock,
     firewall: { generation: () => generation, allowOnly },
   });
@@ -47,7 +47,7 @@ test("the machine's network is repaired even if the firewall is unchanged", asyn
   const clock = new SimulatedClock();
   let repairs = 0;
   const repair = () => [`${++repairs}`];
-  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
+  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", () => ({ peers: [] }), {
     repair,
     clock,
     firewall: { generation: () => 7, allowOnly: async () => [] },

@@ -20,6 +20,9 @@ const CHECK_PERIOD = 2000;
  */
 const SYNC_PERIOD = 10_000;
 
+/** The arguments of `Firewall.allowOnly`. */
+type Peers = () => { peers: readonly string[]; whereOwned?: readonly string[] };
+
 export interface FirewallReconcilerOptions {
   /**
    * Restores network settings that other programs have changed, and returns their names. Called in
@@ -30,6 +33,8 @@ export interface FirewallReconcilerOptions {
   linkConfig?: LinkConfig | undefined;
   /** Tables that the cluster adds to the machine's firewall. */
   tables?: { ensure(): Promise<unknown> };
+  /** Called after each successful sync. */
+  onSynced?(): void;
   clock?: Clock;
   firewall?: Pick<Firewall, "generation" | "allowOnly">;
 }
@@ -42,9 +47,10 @@ export class FirewallReconciler implements Component {
     recovery: "The host firewall accepts cluster traffic again",
   });
   readonly #firewall: Pick<Firewall, "generation" | "allowOnly">;
-  readonly #links: readonly string[];
+  readonly #peers: Peers;
   readonly #repair: () => string[] | Promise<string[]>;
   readonly #tables: FirewallReconcilerOptions["tables"];
+  readonly #onSynced: FirewallReconcilerOptions["onSynced"];
   readonly #clock: Clock;
   #timer: Timer | undefined;
   #syncing: Promise<void> | undefined;
@@ -54,15 +60,13 @@ export class FirewallReconciler implements Component {
   #lastError: Error | undefined;
   #lastSync: { generation: number | undefined; time: number } | undefined;
 
-  /**
-   * `tag` identifies the rules for cleanup. `links` are the interfaces of the cluster's pods and
-   * hosts.
-   */
-  constructor(tag: string, links: readonly string[], options: FirewallReconcilerOptions = {}) {
+  /** `tag` identifies the rules for cleanup. `peers` is called after the tables are in place. */
+  constructor(tag: string, peers: Peers, options: FirewallReconcilerOptions = {}) {
     this.#firewall = options.firewall ?? new Firewall(tag);
-    this.#links = links;
+    this.#peers = peers;
     this.#repair = options.repair ?? (() => []);
     this.#tables = options.tables;
+    this.#onSynced = options.onSynced;
     this.#linkConfig = options.linkConfig;
     this.#clock = options.clock ?? realClock;
   }
@@ -114,7 +118,9 @@ export class FirewallReconciler implements Component {
         return;
       this.#lastSync = { generation, time };
       await this.#tables?.ensure();
-      const changed = await this.#firewall.allowOnly(this.#links);
+      const { peers, whereOwned } = this.#peers();
+      const changed = await this.#firewall.allowOnly(peers, whereOwned);
+      this.#onSynced?.();
       this.#lastError = undefined;
       if (changed.length > 0)
         log.info("Added host firewall rules to accept cluster traffic", {

@@ -1,132 +1,227 @@
-// Keeps a cluster's guard in the kernel. Its inputs are files of the run directory, so every process
-// of the cluster computes the same rules, and a restarted one goes on with the last known state.
+// Keeps what follows from the model in the kernel. The model's inputs are files of the run directory,
+// so every process of the cluster computes the same, and a restarted one goes on where it was.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";
-import { readJson, writeAtomic } from "../../platform/files.ts";
+import { readJson, readText, writeAtomic } from "../../platform/files.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
+import { countRules } from "../../platform/linux/nft-rules.ts";
+import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { IpRoute } from "../iproute.ts";
 import type { NetworkState } from "../kernel/links.ts";
+import { clusterFuse, type FusePolicy, machineFuse } from "../model/fuse.ts";
+import {
+  type GuardSettings,
+  type GuardState,
+  type Model,
+  mergeStates,
+  modelsOf,
+  type OriginalSettings,
+} from "../model/model.ts";
+import { nodeFirewallOf } from "../model/openings.ts";
+import { clusterRules, transitRules } from "../model/rules.ts";
 import { Nft } from "../nft.ts";
 import { cleanup } from "../policy-tables.ts";
-import { StaticTables } from "../static-tables.ts";
-import { NftTable } from "../table.ts";
 import { readNetwork } from "../watcher.ts";
-import { LegacyGuard } from "./iptables.ts";
-import { linkRoles } from "./links.ts";
-import { guardTable, tableFamilies } from "./nftables.ts";
-import { type GuardRules, type GuardSettings, type GuardState, guardRules } from "./rules.ts";
+import { canHaveFuse, removeFuse, setPolicy } from "./fuse.ts";
+import { LegacyGuard, legacyTransit } from "./iptables.ts";
+import { type RenderedTable, renderTable, tableOf } from "./nftables.ts";
+import { PortClaims } from "./port-claims.ts";
+
+/** The name of the tables that all clusters of the machine share. */
+export const TRANSIT_TABLE = "kubun-transit";
 
 export type GuardBackend = "nftables" | "iptables";
 
 interface StoredSettings extends GuardSettings {
   backend: GuardBackend;
+  /** Whether the machine stays closed while its nftables are flushed. */
+  hasFuse: boolean;
 }
 
-const emptyState: GuardState = {
-  inside: [],
-  allowedSources: [],
-  closed: [],
-  ownPorts: [],
-  published: [],
-  exported: [],
-};
+export interface GuardOptions {
+  clusterId: string;
+  /** That of the cluster's tables. */
+  name: string;
+  runDir: string;
+  originalSettings(families: readonly Family[]): OriginalSettings;
+}
+
+const tablesOf = (name: string, models: readonly Model[]): RenderedTable[] =>
+  models.flatMap((model) => [
+    renderTable(model.family, name, clusterRules(model), true),
+    ...(model.wasForwarding
+      ? []
+      : [renderTable(model.family, TRANSIT_TABLE, transitRules(model), false)]),
+  ]);
+
+/** It starts no program, and does not depend on the size of a table. */
+const hasDrifted = ({ id, counts }: RenderedTable): boolean =>
+  Object.entries(counts).some(([chain, n]) => (countRules(id.family, id.name, chain) ?? n) !== n);
+
+/** Returns the first backend that the kernel has all features for. */
+export async function findBackend(families: readonly Family[]): Promise<GuardBackend | undefined> {
+  const state = mergeStates([]);
+  const none = { links: [], podCidrs: [], nodeAddresses: [], listeners: [] };
+  const flags = { hasUnknownLinks: true, isPrivate: false };
+  const models = modelsOf({
+    settings: { ...state, ...none, ...flags, families, nodeIp: "127.0.0.1" },
+    state,
+    listeners: [],
+    network: { links: new Map(), routes: [], rules: [] },
+    original: { unforwarded: families, unfiltered: [] },
+  });
+  const script = tablesOf("kubun-check", models).map((table) => table.script);
+  if (await new Nft().accepts(script.join(""))) return "nftables";
+  for (const family of families)
+    if (!(await new LegacyGuard(family, "kubun-check").isSupported())) return undefined;
+  return "iptables";
+}
 
 export class Guard {
-  readonly #name: string;
-  readonly #runDir: string;
-  readonly #settingsFile: string;
-  readonly #stateFile: string;
-  #installed: { key: string; tables: StaticTables } | undefined;
+  readonly name: string;
+  readonly #options: GuardOptions;
+  readonly #claims: PortClaims;
+  /** What the kernel has accepted from this process. */
+  #applied: { models: Model[]; tables: RenderedTable[]; key: string; fuse: string } | undefined;
+  #checked: { generation: number | undefined; inputs: string } | undefined;
   #queue: Promise<unknown> = Promise.resolve();
 
-  /** @param name that of the tables */
-  constructor(name: string, runDir: string) {
-    this.#name = name;
-    this.#runDir = runDir;
-    this.#settingsFile = join(runDir, "guard-settings.json");
-    this.#stateFile = join(runDir, "guard-state.json");
+  constructor(options: GuardOptions) {
+    this.name = options.name;
+    this.#options = options;
+    this.#claims = new PortClaims(options.clusterId);
   }
 
   /** Undefined if the cluster has no guard on this machine. */
   get settings(): StoredSettings | undefined {
-    return readJson<StoredSettings>(this.#settingsFile);
+    return readJson<StoredSettings>(this.#file("settings"));
   }
 
   get state(): GuardState {
-    return readJson<GuardState>(this.#stateFile) ?? emptyState;
+    return mergeStates([readJson<GuardState>(this.#file("state")) ?? {}]);
   }
 
-  /** Returns the first backend that the kernel has all features for. */
-  async findBackend(settings: GuardSettings): Promise<GuardBackend | undefined> {
-    const machine = { local: [], uplinks: [], uplinkAddresses: [] };
-    const scripts = settings.families.map((family) => {
-      const { id, base } = this.#table(family, guardRules(family, settings, emptyState, machine));
-      return new NftTable(id, base).script()!.text;
-    });
-    if (await new Nft().accepts(scripts.join(""))) return "nftables";
-    for (const family of settings.families)
-      if (!(await new LegacyGuard(family, this.#name).isSupported())) return undefined;
-    return "iptables";
+  /** The models that are in force. Empty before the first `ensure`. */
+  get models(): readonly Model[] {
+    return this.#applied?.models ?? [];
   }
 
   /** Records the settings, and resolves once they are in force. */
   async install(settings: GuardSettings, backend: GuardBackend): Promise<void> {
     const previous = this.settings?.backend;
-    mkdirSync(this.#runDir, { recursive: true, mode: 0o711 });
-    writeAtomic(this.#settingsFile, JSON.stringify({ ...settings, backend }), 0o600);
+    const hasFuse = backend === "nftables" && (await canHaveFuse());
+    mkdirSync(this.#options.runDir, { recursive: true, mode: 0o711 });
+    writeAtomic(this.#file("settings"), JSON.stringify({ ...settings, backend, hasFuse }), 0o600);
+    // Its rules would mark nothing.
+    if (previous === "nftables" && backend !== previous) removeFuse();
     await this.ensure();
     if (previous && previous !== backend) await this.#remove(previous);
   }
 
-  /** Records the state, which the next `ensure` of any process applies. */
-  setState(state: GuardState): void {
-    writeAtomic(this.#stateFile, JSON.stringify(state), 0o600);
+  /**
+   * Whether another program has changed the rules, or a component its ports. It is cheap, and does
+   * not see changes of legacy iptables.
+   */
+  isStale(): boolean {
+    if (!this.#applied || this.#checked?.inputs !== JSON.stringify(this.#machineInputs()))
+      return true;
+    const generation = nftablesGeneration();
+    if (generation === this.#checked.generation) return false;
+    if (this.#applied.tables.some(hasDrifted)) return true;
+    this.#checked.generation = generation;
+    return false;
   }
 
-  /** Whether another program has removed the rules. Cheap, and always false with legacy iptables. */
-  isFlushed(): boolean {
-    return this.#installed?.tables.isFlushed() ?? false;
-  }
-
-  /** Applies the recorded inputs, and repairs what other programs have changed. */
-  ensure(network?: NetworkState): Promise<void> {
-    const done = this.#queue.then(() => this.#ensure(network));
+  /**
+   * Applies the recorded inputs, and repairs what other programs have changed.
+   * @param state replaces the recorded state, but only if the kernel accepts its rules
+   */
+  ensure(network?: NetworkState, state?: GuardState): Promise<void> {
+    const done = this.#queue.then(async () => {
+      await this.#apply(network ?? (await readNetwork()), state ?? this.state);
+      if (state) writeAtomic(this.#file("state"), JSON.stringify(state), 0o600);
+    });
     this.#queue = Promise.allSettled([done]);
     return done;
   }
 
-  /** Removes the rules, also without the files. */
+  /** The value of FIREWALL_ANNOTATION, which the node publishes. */
+  get firewallReport(): string | undefined {
+    return readText(this.#file("firewall")) || undefined;
+  }
+
+  /** @param chain the input chain of the machine's own firewall that drops by default, if any does */
+  recordFirewall(chain: string | undefined): void {
+    const text = chain && JSON.stringify(nodeFirewallOf(this.models, chain));
+    if (text !== this.firewallReport) writeAtomic(this.#file("firewall"), text ?? "", 0o600);
+  }
+
+  /** Removes the cluster's rules, also without the files. */
   async remove(): Promise<void> {
     await this.#remove("nftables");
     await this.#remove("iptables");
   }
 
-  async #ensure(network: NetworkState | undefined): Promise<void> {
-    const machine = linkRoles(network ?? (await readNetwork()));
-    const { settings, state } = this;
-    if (!settings) return;
-    const rulesOf = (family: Family): GuardRules => guardRules(family, settings, state, machine);
-    if (settings.backend === "iptables") {
-      for (const family of settings.families)
-        await new LegacyGuard(family, this.#name).ensure(rulesOf(family));
-      return;
-    }
-    const desired = settings.families.map((family) => this.#table(family, rulesOf(family)));
-    const key = JSON.stringify(desired);
-    if (this.#installed?.key !== key)
-      this.#installed = { key, tables: new StaticTables(new Nft(), nftablesGeneration, desired) };
-    else if (!this.#installed.tables.changed()) return;
-    await this.#installed.tables.ensure();
+  #file(name: string): string {
+    return join(this.#options.runDir, `guard-${name}.json`);
   }
 
-  #table(family: Family, rules: GuardRules) {
-    const id = { family: tableFamilies[family], name: this.#name };
-    return { id, base: guardTable(family, rules) };
+  #machineInputs() {
+    const original = this.#options.originalSettings(this.settings?.families ?? []);
+    return { listeners: this.#claims.listeners(), original };
+  }
+
+  async #apply(network: NetworkState, state: GuardState): Promise<void> {
+    const { settings } = this;
+    if (!settings) return;
+    const inputs = this.#machineInputs();
+    const models = modelsOf({ settings, state, network, ...inputs });
+    const hasNftables = settings.backend === "nftables";
+    const tables = hasNftables ? tablesOf(this.name, models) : [];
+    const key = tables.map(({ script }) => script).join("");
+    const hasLostRules = this.#applied?.tables.some(hasDrifted) ?? true;
+    if (!hasNftables)
+      for (const model of models)
+        await new LegacyGuard(model.family, this.name).ensure(model, TRANSIT_TABLE);
+    else if (hasLostRules || key !== this.#applied?.key) await new Nft().apply(key);
+    // The fuse comes second, because it blocks what the rules have not marked.
+    const policies = [models.flatMap(machineFuse), models.flatMap(clusterFuse)] as const;
+    const fuse = JSON.stringify(policies);
+    if (settings.hasFuse && (hasLostRules || fuse !== this.#applied?.fuse))
+      await this.#applyFuse(...policies);
+    this.#applied = { models, tables, key, fuse };
+    this.#checked = { generation: undefined, inputs: JSON.stringify(inputs) };
+  }
+
+  async #applyFuse(machine: readonly FusePolicy[], cluster: readonly FusePolicy[]): Promise<void> {
+    const { clusterId } = this.#options;
+    const recorded = readJson<FusePolicy[]>(this.#file("fuse")) ?? [];
+    // `ip` cannot delete a single policy whose mark is 0. The rules are in place meanwhile.
+    if (recorded.some((old) => !cluster.some(({ selector }) => selector === old.selector)))
+      removeFuse(clusterId);
+    await new IpRoute().applyOrThrow("ip", [
+      ...machine.map((policy) => setPolicy(policy)),
+      ...cluster.map((policy) => setPolicy(policy, clusterId)),
+    ]);
+    writeAtomic(this.#file("fuse"), JSON.stringify(cluster), 0o600);
   }
 
   async #remove(backend: GuardBackend): Promise<void> {
-    if (backend === "nftables") return which("nft") ? cleanup(this.#name) : undefined;
-    for (const family of ["IPv4", "IPv6"] as const) new LegacyGuard(family, this.#name).remove();
+    if (backend === "iptables")
+      for (const family of ["IPv4", "IPv6"] as const) new LegacyGuard(family, this.name).remove();
+    else if (which("nft")) {
+      removeFuse(this.#options.clusterId);
+      await cleanup(this.name);
+    }
   }
+}
+
+/** Removes the rules that all clusters share. Their fuse must be gone, and forwarding be off. */
+export function removeTransit(family: Family): void {
+  const { family: tableFamily, name } = tableOf(family, TRANSIT_TABLE);
+  // Ignore the exit code: nft fails if the table is already gone.
+  if (which("nft")) runSync(["nft", "delete", "table", tableFamily, name]);
+  legacyTransit(family, TRANSIT_TABLE).remove();
 }

@@ -1,12 +1,24 @@
 import { expect, test } from "bun:test";
 import type { Family } from "../../api/rules/ip.ts";
-import { guardTable } from "./nftables.ts";
-import type { Rule } from "./rules.ts";
+import type { Match } from "../model/rules.ts";
+import { renderTable } from "./nftables.ts";
 
 const dns = { protocol: "udp", port: 53 };
 
-test.each<[Family, Omit<Rule, "action">, string]>([
+test.each<[Family, Match, string]>([
   ["IPv4", { state: "dnat", link: "kb-*" }, 'ct status dnat iifname "kb-*"'],
+  ["IPv4", { mark: "kubun", outLink: "a" }, 'meta mark & 4294967231 == 16 oifname "a"'],
+  ["IPv4", { isSwitched: true, exceptLinks: [] }, "meta iif 0"],
+  [
+    "IPv4",
+    { linkKinds: ["bridge"], exceptLinks: ["a", "b"] },
+    'meta iifkind { "bridge" } iifname != { "a", "b" }',
+  ],
+  [
+    "IPv4",
+    { switchedBy: { name: "br0", macs: ["02:00:00:00:00:01"] } },
+    'iifname "br0" meta pkttype host ether daddr != { 02:00:00:00:00:01 }',
+  ],
   ["IPv4", { sources: ["10.0.0.0/8", "192.0.2.1/32"] }, "ip saddr { 10.0.0.0/8, 192.0.2.1/32 }"],
   ["IPv6", { destinations: ["fd00::/64"] }, "ip6 daddr { fd00::/64 }"],
   [
@@ -14,11 +26,28 @@ test.each<[Family, Omit<Rule, "action">, string]>([
     { endpoints: [{ ip: "192.0.2.1", ...dns }] },
     "ip daddr . meta l4proto . th dport { 192.0.2.1 . udp . 53 }",
   ],
+  ["IPv6", { isPublished: true }, "ip6 daddr . meta l4proto . th dport @published"],
   ["IPv4", { ports: [dns] }, "meta l4proto . th dport { udp . 53 }"],
   ["IPv6", { ipProtocol: "icmp" }, "meta l4proto 58"],
-])("an %s rule for %j matches nothing else, in the only chain", (family, match, text) => {
-  const prerouting: Rule[] = [{ ...match, action: "drop" }];
-  expect(guardTable(family, { prerouting, translated: [], input: [], marks: [] }).chains).toEqual([
-    { name: "prerouting", hook: "filter hook prerouting priority -150", rules: [`${text} drop`] },
+])("an %s rule for %j matches nothing else", (family, match, text) => {
+  const { id, script } = renderTable(family, "t", { marks: [{ ...match, action: "drop" }] }, true);
+  expect(script).toEndWith(`\nadd rule ${id.family} t marks ${text} drop\n`);
+});
+
+test("a table with the set is never deleted, and a reply takes two rules", () => {
+  const chains = { input: [{ state: "reply", action: "pass" } as const], marks: [] };
+  const { script, counts } = renderTable("IPv4", "t", chains, true);
+  expect(script.split("\n")).toEqual([
+    "add table ip t",
+    "add set ip t published { type ipv4_addr . inet_proto . inet_service; }",
+    "add chain ip t input { type filter hook input priority -150; policy accept; }",
+    "flush chain ip t input",
+    "add rule ip t input ct direction reply accept",
+    "add rule ip t input ct state related accept",
+    "add chain ip t marks",
+    "flush chain ip t marks",
+    "",
   ]);
+  expect(counts).toEqual({ input: 2, marks: 0 });
+  expect(renderTable("IPv4", "t", chains, false).script).toContain("delete table ip t");
 });

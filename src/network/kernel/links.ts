@@ -8,6 +8,8 @@ import type { ListedRoute } from "./routes.ts";
 export interface ListedLink extends ListedAddresses {
   ifname: string;
   ifalias?: string;
+  /** The MAC address. */
+  address?: string;
   flags: string[];
   master?: string;
   /** Absent for a physical interface. */

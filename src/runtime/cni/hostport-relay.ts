@@ -1,7 +1,8 @@
 // Host ports as sockets of the relay, for a node without nftables. They end with this process, and
 // its successor opens them again.
 import { type Address, formatAddress } from "../../api/rules/ip.ts";
-import { PortClaims } from "../../network/port-claims.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
+import { publicListener } from "../../network/model/ports.ts";
 import type { Frontend } from "../../network/relay/model.ts";
 import { describeFailure, Relay } from "../../network/relay/relay.ts";
 import { logger } from "../../platform/log.ts";
@@ -45,6 +46,8 @@ export class RelayedHostPorts implements HostPortDriver {
     const failure = (await this.#relay.apply()).find(({ owner }) => owner === sandboxId);
     if (failure) throw new Error(`failed to open host port ${describeFailure(failure)}`);
     this.#open.add(sandboxId);
+    const sockets = frontends.map((frontend) => publicListener("a host port", frontend));
+    new PortClaims(clusterId).listen(sandboxId, sockets);
   }
 
   async remove(clusterId: string, sandboxId: string): Promise<void> {

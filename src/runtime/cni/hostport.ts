@@ -6,11 +6,12 @@ import { networkInterfaces } from "node:os";
 import { type Address, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { baseCommands } from "../../network/commands.ts";
 import { Conntrack, type TrackedFlow } from "../../network/conntrack.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ListedRoute } from "../../network/kernel/routes.ts";
+import { describeClaim } from "../../network/model/ports.ts";
 import { Nft } from "../../network/nft.ts";
 import { findMissingExpressions } from "../../network/nft-expressions.ts";
-import { describeClaim, PortClaims } from "../../network/port-claims.ts";
 import { localNetworks } from "../../network/route-sets.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { countRules } from "../../platform/linux/nft-rules.ts";
@@ -76,7 +77,7 @@ async function clearUdpConntrack(
 }
 
 /**
- * Throws if another cluster on the machine has one of the ports. The kubelet reports that, and
+ * Throws if a component or another cluster has one of the ports. The kubelet reports that, and
  * tries again.
  */
 export function claimHostPorts(
@@ -90,9 +91,9 @@ export function claimHostPorts(
     port: hostPort,
     ...(hostIP?.value ? { address: formatAddress(hostIP) } : {}),
   }));
-  for (const [claim, cluster] of claims.claim(sandboxId, requested)) {
+  for (const [claim, owner] of claims.claim(sandboxId, requested)) {
     claims.release(sandboxId);
-    throw new Error(`host port ${describeClaim(claim)} is in use by ${cluster}`);
+    throw new Error(`host port ${describeClaim(claim)} is in use by ${owner}`);
   }
 }
 

@@ -34,7 +34,8 @@ ip link add docker0 up type bridge && ip addr add 192.168.3.1/24 dev docker0
 ip netns add container
 ip link add container up master docker0 type veth peer name eth0 netns container
 ip -n container addr add 192.168.3.2/24 dev eth0 && ip -n container link set eth0 up
-ip -n container route add default via 192.168.3.1`;
+ip -n container route add default via 192.168.3.1
+nft 'table ip docker { chain out { type nat hook postrouting priority srcnat; ip saddr 192.168.3.2 masquerade; }; }'`;
 
 /** A pod that answers with its name and its MTU. */
 function pod(name: string, nodeName: string, hostPort?: number): object {

@@ -59,6 +59,17 @@ const expectTraffic = (host: TestHost): Promise<void> =>
     expect(await host.sh("kubectl exec client -- /busybox nc -w 2 web 80")).toBe("served\n"),
   );
 
+const PUBLISH = "--ingress-address 0.0.0.0";
+
+/** A neighbor reaches the Ingress's port, and no other program's. */
+async function expectPublished(network: TestNetwork, host: TestHost): Promise<void> {
+  const connect = (port: number) =>
+    network.sh(`busybox nc -w 2 ${host.address} ${port} </dev/null && echo open || echo closed`);
+  await host.sh("busybox httpd -p 7000; kubectl create ingress web --default-backend=web:80");
+  await eventually(async () => expect(await connect(80)).toBe("open\n"));
+  expect(await connect(7000)).toBe("closed\n");
+}
+
 describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
   "Debian 13's firewalls",
   () => {
@@ -75,7 +86,7 @@ describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
           /✓ firewall +inet firewalld \S+.* would stop pods/,
         );
 
-        expect(await one.sh("kubun up --name dev --detach 2>&1")).not.toContain("✗");
+        expect(await one.sh(`kubun up --name dev --detach ${PUBLISH} 2>&1`)).not.toContain("✗");
         // The API server's port is the user's to open.
         await one.sh(
           "firewall-cmd --add-port=6443/tcp; firewall-cmd --permanent --add-port=6443/tcp",
@@ -83,6 +94,9 @@ describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
         await two.sh(`${(await one.sh("kubun token create")).trim()} --detach`);
         await one.ok(["sh", "-ec", START_PODS, "two"]);
         await expectTraffic(one);
+        await expectPublished(network, one);
+        const metrics = `kubectl exec client -- /busybox nc -w 2 ${two.address} 10249 </dev/null`;
+        await eventually(() => one.sh(metrics));
         expect(await one.sh("firewall-cmd --zone=trusted --list-interfaces")).toContain("kb-");
         expect(await one.sh("firewall-cmd --permanent --zone=trusted --list-interfaces")).toBe(
           "\n",
@@ -108,9 +122,10 @@ describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
         const before = await host.sh(rules);
         expect(before).toContain("-P FORWARD DROP\n-P INPUT DROP\n");
 
-        expect(await host.sh("kubun up --name dev --detach 2>&1")).not.toContain("✗");
+        expect(await host.sh(`kubun up --name dev --detach ${PUBLISH} 2>&1`)).not.toContain("✗");
         await host.ok(["sh", "-ec", START_PODS, "one"]);
         await expectTraffic(host);
+        await expectPublished(network, host);
         await host.sh("ufw reload");
         await expectTraffic(host);
 

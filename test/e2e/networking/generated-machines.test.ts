@@ -12,7 +12,7 @@ import { tryMachine } from "../support/machines/site.ts";
 const CASES = Number(process.env.KUBUN_CASES ?? 6);
 const TIMEOUT = 4 * 3_600_000;
 /** A machine mostly waits. */
-const AT_ONCE = 4;
+const AT_ONCE = 6;
 
 describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => {
   const totals = { machines: 0, compared: 0, "wrongly open": 0, "wrongly closed": 0 };

@@ -2,7 +2,7 @@
 // whose firewall drops by default.
 //
 // @long
-// @reads src/network/guard src/network/firewall
+// @reads src/network/guard src/network/model src/network/firewall
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../../src/testing/needs.ts";
 import { eventually } from "../../../src/testing/until.ts";
@@ -118,6 +118,15 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
       const others = { bridge: "10.244.0.1 7000", lan: `${host.address} 7000` };
       const inPod = "kubectl exec web -- /busybox";
       await expectReached(host, { ...ownPorts, ...others }, ownPorts, inPod);
+      const reach = (port: number) =>
+        host.run(["kubun", "reach", "web", `${host.address}:${port}`]);
+      await eventually(async () =>
+        expect(await reach(7000)).toMatchObject({
+          code: 3,
+          stdout: expect.stringContaining("(ip filter INPUT) drops port 7000/tcp"),
+        }),
+      );
+      expect(await reach(6443)).toMatchObject({ code: 0 });
       await host.sh("iptables -A INPUT -p tcp --dport 7000 -j ACCEPT");
       await expectReached(host, others, others, inPod);
 
@@ -180,9 +189,7 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
       await host.sh(`iptables -A INPUT ${deny}`);
       await expectReached(neighbor, all, {});
 
-      expect(await host.sh("iptables -S INPUT")).toContain("-d 10.244.0.1/32");
       await host.sh(`${up} ''`);
-      expect(await host.sh("iptables -S INPUT")).not.toContain("-d 10.244.0.1/32");
 
       await host.sh(`iptables -D FORWARD ${deny}; iptables -D INPUT ${deny}`);
       const ip = await field(host, "ingress", ".items[0].status.loadBalancer.ingress[0].ip");
@@ -190,7 +197,7 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
       const targets = { ...address, ...ingress, endpoint: all.endpoint };
       await expectReached(neighbor, targets, {});
       await host.sh("kubun up --name dev --detach --ingress-address 0.0.0.0");
-      await expectReached(neighbor, targets, address);
+      await expectReached(neighbor, targets, { ...address, ...ingress });
       await host.sh("kubun down --name dev --grace-period 0");
     },
     TIMEOUT,
@@ -211,13 +218,10 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
       await host.sh(`kubun up --name dev --detach ${flags}`);
       await startWeb(host, node);
       const { internal, published } = await targetsOf(host);
-      // The relay's node ports are the owner's to open.
-      const { "load balancer": balancer } = published;
-      const open = flags.includes("--nodes") ? published : { "load balancer": balancer! };
-      const all = { ...internal, ...open };
+      const all = { ...internal, ...published };
       await routeThrough(neighbor, host);
       await expectReached(host, all, all);
-      await expectReached(neighbor, all, open);
+      await expectReached(neighbor, all, published);
       await host.sh("busybox httpd -p 7000");
       const own = { api: "10.96.0.1 443", dns: internal.dns!, ingress: internal.ingress! };
       const others = { bridge: "10.244.0.1 7000", lan: `${host.address} 7000` };

@@ -163,9 +163,9 @@ function hostTests({ flags, third, setup }: Shape): void {
   });
 
   test("the firewall lets in nothing else of the other machines", async () => {
-    expect(
-      (await three.run(["curl", "-sS", "--max-time", "1", `${two.address}:10256/healthz`])).code,
-    ).toBe(28);
+    expect((await three.run(["curl", "-sS", "--max-time", "1", `${two.address}:7000`])).code).toBe(
+      28,
+    );
   });
 
   test("a NetworkPolicy distinguishes pods of other hosts", async () => {
@@ -233,7 +233,7 @@ function hostTests({ flags, third, setup }: Shape): void {
     ).not.toMatch(/kubun|k[bfx]-|cv-|10\.244/);
     await until(
       "the rules to go",
-      async () => !(await two.sh("nft list table inet guard")).includes(three.address),
+      async () => !(await two.sh("nft list ruleset")).includes(three.address),
     );
   });
 }

@@ -1,6 +1,7 @@
-// Finds the network policy that keeps the gateway's pod from a backend.
+// Finds the network policy or firewall that keeps the gateway's pod from a backend.
 import { BLOCKED_BY_POLICY } from "../../../api/rules/backend-events.ts";
 import { GATEWAY_POD_NAMESPACE, gatewayPodName } from "../../../api/rules/gateway-pod.ts";
+import { FIREWALL_DOUBT } from "../../../api/rules/node-firewall.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { logger } from "../../../platform/log.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
@@ -41,6 +42,7 @@ export class GatewayPolicies {
     const from = { namespace: GATEWAY_POD_NAMESPACE, name: this.#podName };
     const connection = { from, to: ip, protocol: "TCP", port: String(port) } as const;
     const { allowed, unknown, egress, ingress } = await reachability(this.#transport, connection);
+    if (unknown?.startsWith(FIREWALL_DOUBT)) return unknown;
     if (allowed || unknown) return undefined;
     return `${BLOCKED_BY_POLICY} the pod ${from.namespace}/${from.name} (egress: ${egress}; ingress: ${ingress})`;
   }

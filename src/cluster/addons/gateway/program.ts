@@ -6,6 +6,8 @@ import {
   type LiveSettings,
   METRICS_PORT,
 } from "../../../gateway/settings.ts";
+import { PortClaims } from "../../../network/guard/port-claims.ts";
+import { publicListener } from "../../../network/model/ports.ts";
 import type { Component } from "../../../platform/component.ts";
 import type { KeyPair } from "../../../platform/crypto/certificate.ts";
 import { readJson } from "../../../platform/files.ts";
@@ -25,6 +27,7 @@ export type LiveProgramSettings = LiveSettings & { verbosity: number };
 export interface GatewayProgramSettings
   extends Omit<GatewaySettings, keyof LiveSettings | "gatewayApi"> {
   api: ApiAccess;
+  clusterId: string;
   advertiseAddress: string;
   nodeName: string;
   podUid: string;
@@ -43,11 +46,13 @@ class GatewayProgram extends Gateway {
   readonly #host: string;
   readonly #liveSettingsFile: string;
   readonly #dialer: PodDialer;
+  readonly #releasePorts: () => void;
   #server: HttpServer | undefined;
   #watcher: DirectoryWatcher | undefined;
 
   constructor({
     api,
+    clusterId,
     podUid,
     runtimeSocket,
     liveSettingsFile,
@@ -56,8 +61,17 @@ class GatewayProgram extends Gateway {
     const transport = transportOf(api, { stripManagedFields: false });
     const dialer = new PodDialer(options.nodeName, podUid, runtimeSocket);
     const policies = new GatewayPolicies(transport, options.nodeName);
+    // The gateway moves to another port if a pod takes its own.
+    const claim = (sockets: readonly { address: string; port: number }[]): void =>
+      new PortClaims(clusterId).listen(
+        "gateway",
+        sockets.map(({ address, port }) =>
+          publicListener("the Ingress controller", { ip: address, protocol: "tcp", port }),
+        ),
+      );
     super({
       ...options,
+      onHostPorts: claim,
       isAddon: true,
       transport,
       backendNetwork: {
@@ -69,6 +83,7 @@ class GatewayProgram extends Gateway {
     this.#host = options.advertiseAddress;
     this.#liveSettingsFile = liveSettingsFile;
     this.#dialer = dialer;
+    this.#releasePorts = () => claim([]);
   }
 
   override async start(): Promise<void> {
@@ -98,6 +113,7 @@ class GatewayProgram extends Gateway {
     this.#watcher?.close();
     this.#dialer.stop();
     await Promise.all([super.stop(), this.#server?.stop()]);
+    this.#releasePorts();
   }
 
   #readLiveSettings(): void {

@@ -211,7 +211,8 @@ async function connect(
   ];
   const restartLoop = (argv: readonly string[]) =>
     `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || echo ${EXITED} $?; sleep 1; done &`;
-  const script = [uplinkCommand(helper, pid), forwarder, dialer].map(restartLoop).join("\n");
+  const outside = isRoot() ? [...forwarder, `--router=${cluster.id}:${pid}`] : forwarder;
+  const script = [uplinkCommand(helper, pid), outside, dialer].map(restartLoop).join("\n");
   const { argv, env } = groupsOf(cluster).commandIn(cgroup, HOST_CGROUP, script);
   const readLog = (): string => readText(dir.file("log", LOG)) ?? "";
   const log = dir.openLog(LOG);

@@ -18,6 +18,8 @@ export const DNS_RELAY = { host: `${PREFIX}.53`, port: 10_053 } as const;
 /** The address of the link on which forwarded clients of other machines arrive. */
 export const CLIENTS_LINK_IP = `${PREFIX}.54`;
 const LINK = "tap0";
+/** The link to a machine with a firewall: see firewall-link.ts. */
+export const MACHINE_LINK = "firewall0";
 const MTU = "65520";
 
 /**
@@ -94,11 +96,11 @@ const toDnsRelay = `ip daddr ${UPLINK_DNS} meta l4proto { tcp, udp } th dport 53
 const uplinkRules = `table ip kubun-uplink {
   chain prerouting { type nat hook prerouting priority -110; ${toDnsRelay}; }
   chain output { type nat hook output priority -110; ${toDnsRelay}; }
-  chain postrouting { type nat hook postrouting priority 110; oifname "${LINK}" masquerade; }
+  chain postrouting { type nat hook postrouting priority 110; oifname { "${LINK}", "${MACHINE_LINK}" } masquerade; }
 }`;
 
 const legacyRules = [
-  `POSTROUTING -o ${LINK} -j MASQUERADE`,
+  ...[LINK, MACHINE_LINK].map((link) => `POSTROUTING -o ${link} -j MASQUERADE`),
   ...["PREROUTING", "OUTPUT"].flatMap((chain) =>
     ["tcp", "udp"].map(
       (protocol) =>

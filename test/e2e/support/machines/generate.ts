@@ -99,7 +99,7 @@ export function generateMachine(seed: number): Machine {
     ingress: isOrdinary && chance(0.25) ? pick("private", "published", "published") : "none",
     publishesApi: isOrdinary && chance(0.15),
     hasRegistry: isOrdinary && chance(hasWorker ? 0.6 : 0.05),
-    hasPortThieves: isOrdinary && chance(0.12),
+    hasPortThieves: network !== "plugin" && chance(0.12),
     events,
   };
 }

@@ -36,6 +36,7 @@ interface Target {
 interface Probe extends Attempt {
   name: string;
   mustConnect: boolean;
+  mayLag: boolean;
 }
 
 /** Milliseconds after which a connection counts as wrongly closed. */
@@ -248,7 +249,8 @@ class Site {
         : await findPod(one, "web");
     this.#sources.push({ name: "pod", kind: "pod", netns, from: ips.map(() => undefined) });
     if (network === "isolated") return;
-    this.#serve(netns, { name: "pod", kind: "inside", ips, port: ports.web });
+    const isFor = (source: Source): boolean => source.netns !== netns;
+    this.#serve(netns, { name: "pod", kind: "inside", ips, port: ports.web, isFor });
     if (network === "plugin") return;
     const own = [one.address, one.addressV6].slice(0, ips.length);
     const published = { kind: "published", ips: own } as const;
@@ -316,7 +318,8 @@ class Site {
   async #checkThieves(): Promise<void> {
     const owners = [/6443\/tcp is in use by .*API server/, /10250\/tcp is in use by .*kubelet/];
     const deadline = performance.now() + PATIENCE;
-    let missing = owners;
+    // An isolated node has another address than the Service asks for.
+    let missing = this.#machine.network === "isolated" ? owners.slice(0, 1) : owners;
     while (missing.length > 0 && performance.now() < deadline) {
       const events = (await this.#one.run(["kubectl", "get", "events"])).stdout;
       missing = missing.filter((owner) => !owner.test(events));
@@ -343,6 +346,7 @@ class Site {
         return target.ips.slice(0, from.length).flatMap((ip, family) => ({
           name: `${source.name} → ${target.name}${family ? " (IPv6)" : ""}`,
           mustConnect: must,
+          mayLag: this.#mayLag(source),
           netns,
           from: from[family],
           ip,
@@ -358,13 +362,23 @@ class Site {
     // Nothing tells a bridge of veths from Docker's, but no NAT rule asks to route its traffic.
     if (source.name.endsWith("veth-bridge") && ["inside", "component"].includes(target.kind))
       return undefined;
-    // Nor a veth from that of a user's plugin, until the cluster has seen its address.
-    const mayBePlugin = machine.network === "plugin" && /^late .*(veth|bridge)/.test(source.name);
-    if (mayBePlugin && target.kind !== "loopback" && !this.#moment.isCurrent) return undefined;
+    if (machine.network === "plugin") {
+      // Nor is either told from the links of the user's plugin.
+      if (source.kind === "container") return this.#moment.isServing ? ask("pod") : undefined;
+      if (source.name.endsWith("veth-bridge") && target.kind !== "loopback") return undefined;
+      if (this.#mayLag(source) && !this.#moment.isCurrent) return undefined;
+    }
     if (machine.network !== "isolated") return ask(source.kind);
     // Isolated nodes leave forwarding to the user and to Docker, and to see a change takes a moment.
-    if (source.kind === "pod") return this.#moment.isServing ? ask("pod") : undefined;
+    if (this.#mayLag(source) && !this.#moment.isServing) return undefined;
     return this.#hasDocker && target.kind === "otherNetwork" ? undefined : ask(source.kind);
+  }
+
+  /** Whether the cluster must see a change before it closes something for this source. */
+  #mayLag({ name, kind }: Source): boolean {
+    const { network } = this.#machine;
+    if (network === "isolated") return kind === "pod";
+    return network === "plugin" && /^late .*(veth|bridge)/.test(name);
   }
 
   /** Tries what must be closed for as long as the work lasts. */
@@ -388,7 +402,7 @@ class Site {
       String(probe.mustConnect),
     );
     await this.#awaitOpen(open);
-    if (this.#machine.network === "isolated") await this.#awaitAnswers(closed.filter(isOfPod));
+    await this.#awaitAnswers(closed.filter(({ mayLag }) => mayLag));
     await this.#compare(closed);
   }
 
@@ -423,8 +437,6 @@ class Site {
     if (!this.faults.has(key)) this.faults.set(key, { error, after: this.#after, connection });
   }
 }
-
-const isOfPod = ({ name }: Probe): boolean => name.startsWith("pod ");
 
 /** Returns the connections that broke the rules, and how many were compared. */
 export async function tryMachine(machine: Machine): Promise<{ faults: Fault[]; compared: number }> {

@@ -3,7 +3,8 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type PortClaim, PortClaims } from "./port-claims.ts";
+import type { PortClaim } from "../model/ports.ts";
+import { PortClaims } from "./port-claims.ts";
 
 let root: string;
 beforeEach(() => {
@@ -44,4 +45,15 @@ test.each([
 ])("%j and %j have %d conflicts", (first, second, conflicts) => {
   claim("a", "x", first);
   expect(claim("b", "x", second)).toHaveLength(conflicts);
+});
+
+test("a component's port is refused to every cluster, also to a holder that had it", () => {
+  const claims = new PortClaims("a", root);
+  const api = { ...web, owner: "the API server" };
+  expect(claim("a", "pod", web)).toEqual([]);
+  claims.listen("cluster", [api, { ...api, port: 81, yields: true }]);
+  expect(claim("a", "pod", web, { ...web, port: 81 })).toEqual(["the API server"]);
+  expect(claim("b", "pod", web)).toEqual(["the API server of the kubun cluster in /srv/first"]);
+  claims.listen("cluster", []);
+  expect(claim("a", "pod", web)).toEqual([]);
 });

@@ -1,0 +1,101 @@
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { mustRun } from "../../platform/process.ts";
+import { lacks } from "../../testing/needs.ts";
+
+/** Runs in a network namespace of its own, and prints what `check` gets. */
+const program = (runDir: string, body: string): string => `
+import { mustRun } from "../../platform/process.ts";
+import { settings, state, tcp } from "../model/testing.ts";
+import { Nft } from "../nft.ts";
+import { Guard } from "./guard.ts";
+import { PublishedSet } from "./published.ts";
+const originalSettings = () => ({ unforwarded: ["IPv4"], unfiltered: [] });
+const open = () => new Guard({ clusterId: "0badcafe", name: "t", runDir: "${runDir}", originalSettings });
+const sh = (script) => mustRun(["sh", "-c", script]);
+const guard = open();
+await guard.install(settings, "nftables");
+const found = {};
+${body}
+console.log(JSON.stringify(found));`;
+
+describe.skipIf(lacks("root", "nft"))("the guard", () => {
+  let runDir: string;
+  beforeEach(() => {
+    runDir = mkdtempSync(join(tmpdir(), "kubun-guard-"));
+  });
+  afterEach(() => rmSync(runDir, { recursive: true }));
+
+  const observe = async (body: string): Promise<unknown> =>
+    JSON.parse(
+      await mustRun(["unshare", "--net", process.execPath, "-e", program(runDir, body)], {
+        cwd: import.meta.dir,
+      }),
+    );
+
+  test("records no state that the kernel refuses, and returns after a flush", async () => {
+    const found = await observe(`
+      await guard.ensure(undefined, state);
+      const bad = { ...state, endpoints: [tcp("192.0.2.1", 80800)] };
+      found.error = await guard.ensure(undefined, bad).catch((error) => error.message);
+      found.isStale = guard.isStale();
+      await sh("nft flush ruleset");
+      found.isStaleAfterFlush = guard.isStale();
+      await open().ensure();
+      found.rules = await sh("nft list table ip t");`);
+    expect(found).toEqual({
+      error: expect.stringContaining("out of range"),
+      isStale: false,
+      isStaleAfterFlush: true,
+      rules: expect.stringContaining("192.0.2.1 . tcp . 5432"),
+    });
+  });
+
+  test("leaves no policy of a CIDR that is gone, and none of the cluster after its removal", async () => {
+    const found = await observe(`
+      const count = async (text) => (await sh("ip xfrm policy")).split(text).length - 1;
+      await guard.ensure(undefined, state);
+      found.with = await count("10.200.0.0/24");
+      await guard.ensure(undefined, { ...state, inside: [] });
+      found.without = await count("10.200.0.0/24");
+      await guard.remove();
+      found.ofMachine = await count("priority");`);
+    expect(found).toEqual({ with: 3, without: 0, ofMachine: 3 });
+  });
+
+  test("adds a Service to 10,000 others with one element and no program", async () => {
+    const found = await observe(`
+      const nft = new Nft();
+      const set = new PublishedSet("IPv4", "t");
+      const balancer = (n) => [tcp("10.97." + (n >> 8) + "." + (n & 255), 80)];
+      const size = async () => (await sh("nft list set ip t published")).split(". 80").length - 1;
+      for (let n = 0; n < 10_000; n++) set.replace([], balancer(n));
+      await set.apply(nft);
+      set.replace([], balancer(10_000));
+      set.replace([], balancer(1));
+      set.replace(balancer(1), [tcp("fd00::1", 80)]);
+      set.replace(balancer(2), []);
+      set.replace(balancer(3), []);
+      await set.apply({
+        changeElements(changes) {
+          found.changed = changes.map(({ verb, elements }) => verb + " " + elements.length);
+          return nft.changeElements(changes);
+        },
+      });
+      await open().ensure(undefined, state);
+      found.size = await size();
+      await sh("nft flush ruleset");
+      await open().ensure();
+      found.isLost = set.isLost;
+      await set.apply(nft);
+      found.restored = await size();`);
+    expect(found).toEqual({
+      changed: ["delete 2", "add 1"],
+      size: 9999,
+      isLost: true,
+      restored: 9999,
+    });
+  });
+});

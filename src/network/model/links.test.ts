@@ -1,0 +1,77 @@
+import { expect, test } from "bun:test";
+import type { NetworkState } from "../kernel/links.ts";
+import { linkRoles } from "./links.ts";
+import { link, networkOf } from "./testing.ts";
+
+const rolesOf = (network: NetworkState, hasUnknownLinks = false) =>
+  linkRoles(network, { links: ["kb-1", "c1*"], hasUnknownLinks, podCidrs: ["10.244.0.0/16"] });
+
+test("only bridges of containers and virtual machines have guests, and a LAN's is an uplink", () => {
+  const roles = rolesOf(
+    networkOf(
+      "wlan0",
+      link("wlan0"),
+      link("lo"),
+      link("a b"),
+      link("kb-1", "bridge"),
+      link("c1234", "veth"),
+      link("br0", "bridge", { address: "02:00:00:00:00:02" }),
+      link("eth1", undefined, { master: "br0", address: "02:00:00:00:00:01" }),
+      link("veth0", "veth", { master: "br0" }),
+      link("virbr0", "bridge"),
+      link("vnet0", "tun", { master: "virbr0" }),
+      link("vnet1", "veth", { master: "virbr0" }),
+      link("empty0", "bridge"),
+      link("docker0", "bridge"),
+      link("veth1", "veth", { master: "docker0" }),
+      link("c0badcafe123456", "veth"),
+      link("flannel.1", "vxlan", { cidr: "10.244.0.0/32" }),
+      link("eth2", undefined, { master: "wg0" }),
+      link("wg0", "wireguard", { cidr: "10.9.0.2/32" }),
+    ),
+  );
+  expect(roles).toEqual({
+    plugin: [],
+    pods: ["c0badcafe123456", "flannel.1", "docker0"],
+    containers: ["docker0", "c0badcafe*"],
+    guests: ["docker0", "empty0", "virbr0"],
+    uplinks: ["br0", "eth2", "wg0", "wlan0"],
+    uplinkAddresses: ["10.9.0.2"],
+    bridges: [
+      { name: "empty0", macs: [] },
+      { name: "virbr0", macs: [] },
+      { name: "br0", macs: ["02:00:00:00:00:01", "02:00:00:00:00:02"] },
+    ],
+  });
+});
+
+test("in a container, a veth and its bridge lead to other machines", () => {
+  const network = networkOf(
+    "br0",
+    link("br0", "bridge"),
+    link("eth0", "veth", { master: "br0" }),
+    link("eth1", "veth", { cidr: "192.0.2.2/24" }),
+    link("vxlan6", "vxlan", { cidr: "fd00::1/128" }),
+  );
+  expect(rolesOf(network).uplinks).toEqual(["br0", "eth1"]);
+});
+
+test("each next hop of a default route is an uplink, and no other route makes one", () => {
+  const network = networkOf("", link("eth0", "veth"), link("eth1", "veth"));
+  const [route] = network.routes;
+  const routes = [
+    { ...route!, nexthops: [{ dev: "eth0" }] },
+    { ...route!, dst: "172.17.0.0/16", dev: "eth1" },
+  ];
+  expect(rolesOf({ ...network, routes }).uplinks).toEqual(["eth0"]);
+});
+
+test("a virtual link with an address of the pod CIDR is the gateway of the user's plugin", () => {
+  const network = networkOf(
+    "eth0",
+    link("gw0", "openvswitch", { cidr: "10.244.5.1/24" }),
+    link("eth1", undefined, { cidr: "10.244.6.1/24" }),
+  );
+  expect(rolesOf(network, true)).toMatchObject({ plugin: ["gw0"], uplinks: ["eth1"] });
+  expect(rolesOf(network)).toMatchObject({ plugin: [], uplinks: ["eth1", "gw0"] });
+});

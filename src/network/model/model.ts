@@ -1,0 +1,155 @@
+// The model of the machine's network as one cluster sees it: what each link is, who owns each port,
+// and which addresses are the cluster's. rules.ts, fuse.ts and openings.ts derive from it all that
+// the kernel and the machine's firewall are told.
+import { contains, type Family, familyOf, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import type { NetworkState } from "../kernel/links.ts";
+import { withoutOverlaps } from "../route-sets.ts";
+import { type ClusterLinks, type LinkRoles, linkRoles } from "./links.ts";
+import { type Endpoint, isLoopback, type Listener, normalized, type Port } from "./ports.ts";
+
+/** What follows from the cluster's settings. All lists may mix IP families. */
+export interface GuardSettings extends ClusterLinks {
+  families: readonly Family[];
+  /** Set if not even node ports, host ports and load balancer IPs are open to other machines. */
+  isPrivate: boolean;
+  /** The CIDRs of pods, Services and simulated hosts. */
+  inside: readonly string[];
+  /** The CIDRs that the user allows to reach all of `inside`. */
+  allowedSources: readonly string[];
+  /** The node's InternalIP. */
+  nodeIp: string;
+  /** The node's addresses in `inside`, which stay closed when their pod CIDR is exported. */
+  nodeAddresses: readonly string[];
+  /** Those whose ports are known before the start. */
+  listeners: readonly Listener[];
+}
+
+/** What follows from the cluster's objects. */
+export interface GuardState {
+  inside: readonly string[];
+  /** The CIDRs of the cluster's other machines, their routed pods, and BGP peers. */
+  allowedSources: readonly string[];
+  /** The add-ons' sockets behind their Services. */
+  closed: readonly Endpoint[];
+  /** The ports of `hostNetwork` pods and of the pod network's daemons. */
+  ownPorts: readonly Port[];
+  /** The endpoints of Services on the machine itself. */
+  endpoints: readonly Endpoint[];
+  /** What the user has opened to anyone. With nftables, Services are in a set instead. */
+  published: readonly Endpoint[];
+  /** The CIDRs that BGP exports to routers outside the cluster. */
+  exported: readonly string[];
+}
+
+export const mergeStates = (parts: readonly Partial<GuardState>[]): GuardState => ({
+  inside: parts.flatMap((part) => part.inside ?? []),
+  allowedSources: parts.flatMap((part) => part.allowedSources ?? []),
+  closed: parts.flatMap((part) => part.closed ?? []),
+  ownPorts: parts.flatMap((part) => part.ownPorts ?? []),
+  endpoints: parts.flatMap((part) => part.endpoints ?? []),
+  published: parts.flatMap((part) => part.published ?? []),
+  exported: parts.flatMap((part) => part.exported ?? []),
+});
+
+/** The kernel's settings before any cluster changed them. */
+export interface OriginalSettings {
+  /** The IP families that the machine did not forward. */
+  unforwarded: readonly Family[];
+  /** Those whose bridged packets its firewall did not see. */
+  unfiltered: readonly Family[];
+}
+
+export interface ModelInput {
+  settings: GuardSettings;
+  state: GuardState;
+  /** Those that components have claimed since the start. */
+  listeners: readonly Listener[];
+  network: NetworkState;
+  original: OriginalSettings;
+}
+
+/** The model for one IP family. Its lists are sorted, and its CIDRs do not overlap. */
+export interface Model extends Omit<ClusterLinks, "podCidrs"> {
+  family: Family;
+  roles: LinkRoles;
+  isPrivate: boolean;
+  wasForwarding: boolean;
+  wasFilteringBridges: boolean;
+  inside: string[];
+  /** The machine may have moved to a network that overlaps the cluster's. */
+  overlapped: string[];
+  exported: string[];
+  nodeAddresses: string[];
+  peers: string[];
+  allowed: string[];
+  /** The sockets that only the cluster and the sources that it admits may reach. */
+  closed: Endpoint[];
+  /** The ports that the cluster needs on any address of the machine. */
+  ownPorts: Port[];
+  endpoints: Endpoint[];
+  /** Addresses and ports of `inside` or `closed` that anyone may reach all the same. */
+  published: Endpoint[];
+  /** The sockets that anyone may reach, on all addresses or on one. */
+  publicPorts: Port[];
+  publicEndpoints: Endpoint[];
+}
+
+export const asCidr = (ip: string): string => `${ip}/${familyOf(ip) === "IPv4" ? 32 : 128}`;
+
+export const isWithin = (cidrs: readonly string[], ip: string): boolean =>
+  cidrs.some((cidr) => contains(parseNetwork(cidr), parseAddress(ip)!));
+
+function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
+  const { settings, state, original } = input;
+  const cidrs = (...lists: (readonly string[])[]): string[] =>
+    withoutOverlaps(family, lists.flat()).sort();
+  const endpoints = (list: readonly Endpoint[]): Endpoint[] =>
+    normalized(list.filter(({ ip }) => familyOf(ip) === family));
+  const ports = (list: readonly Port[]): Port[] =>
+    normalized(list.map(({ protocol, port }) => ({ protocol, port })));
+  const on = (ip: string, list: readonly Listener[]): Endpoint[] =>
+    list
+      .filter(({ address = ip }) => address === ip)
+      .map(({ protocol, port }) => ({ ip, protocol, port }));
+  const inside = cidrs(settings.inside, state.inside);
+  const listeners = [...settings.listeners, ...input.listeners].filter(
+    ({ address }) => !(address && isLoopback(address)),
+  );
+  const exposed = settings.isPrivate ? [] : listeners.filter(({ others }) => others === "anyone");
+  const unauthenticated = listeners.filter(({ others }) => others === "nobody");
+  const components = listeners.filter(({ yields }) => !yields);
+  return {
+    family,
+    links: [...new Set([...settings.links, ...roles.plugin])],
+    hasUnknownLinks: settings.hasUnknownLinks,
+    roles,
+    isPrivate: settings.isPrivate,
+    wasForwarding: !original.unforwarded.includes(family),
+    wasFilteringBridges: !original.unfiltered.includes(family),
+    inside,
+    overlapped: cidrs(roles.uplinkAddresses.filter((ip) => isWithin(inside, ip)).map(asCidr)),
+    exported: cidrs(state.exported),
+    nodeAddresses: cidrs(settings.nodeAddresses.map(asCidr)),
+    peers: cidrs(state.allowedSources),
+    allowed: cidrs(settings.allowedSources),
+    closed: endpoints([
+      ...on(settings.nodeIp, unauthenticated),
+      // A Service that names one of them as its external IP must not open it.
+      ...settings.nodeAddresses.flatMap((ip) => on(ip, components)),
+      ...state.closed,
+    ]),
+    ownPorts: ports([...listeners, ...state.ownPorts]),
+    endpoints: endpoints([...state.endpoints, ...state.closed]),
+    published: endpoints(settings.isPrivate ? [] : state.published),
+    publicPorts: ports(exposed.filter(({ address }) => !address)),
+    publicEndpoints: endpoints(
+      exposed.flatMap(({ address: ip, protocol, port }) => (ip ? { ip, protocol, port } : [])),
+    ),
+  };
+}
+
+/** Returns a model for each IP family of the cluster. */
+export function modelsOf(input: ModelInput): Model[] {
+  const roles = linkRoles(input.network, input.settings);
+  return input.settings.families.map((family) => modelOf(family, input, roles));
+}

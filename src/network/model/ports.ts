@@ -1,0 +1,58 @@
+// Who owns each port of the machine.
+
+export interface Port {
+  protocol: string;
+  port: number;
+}
+
+export interface Endpoint extends Port {
+  ip: string;
+}
+
+export interface PortClaim extends Port {
+  /** If omitted, the claim covers all of the machine's addresses. */
+  address?: string;
+}
+
+/** A socket of one of the cluster's components. */
+export interface Listener extends PortClaim {
+  /** Such as "the API server". */
+  owner: string;
+  /**
+   * Who may connect besides the cluster: "nobody" if it has no authentication, and "anyone" if the
+   * user has published it. By default, the machine's firewall decides.
+   */
+  others?: "nobody" | "anyone";
+  /** Set if a pod or Service may take the port. */
+  yields?: true;
+}
+
+/** "30080/tcp" or "192.0.2.1 port 80/tcp". */
+export const describeClaim = ({ protocol, port, address }: PortClaim): string =>
+  `${address ? `${address} port ` : ""}${port}/${protocol}`;
+
+/** Whether two claims for the same port conflict. */
+export const overlap = (a: PortClaim, b: PortClaim, isLocal: (ip: string) => boolean): boolean =>
+  a.address === b.address || (!(a.address && b.address) && isLocal(a.address ?? b.address!));
+
+/** A listener's claim to an address, which may be a wildcard. */
+export const onAddress = (address: string): Pick<PortClaim, "address"> =>
+  address === "0.0.0.0" || address === "::" ? {} : { address };
+
+/** A socket that serves what the user has published. It gives way to a pod or Service. */
+export const publicListener = (owner: string, { ip, protocol, port }: Endpoint): Listener => ({
+  owner,
+  protocol,
+  port,
+  ...onAddress(ip),
+  others: "anyone",
+  yields: true,
+});
+
+export const isLoopback = (ip: string): boolean => ip.startsWith("127.") || ip === "::1";
+
+/** Sorts a list and removes duplicates, so that equal inputs give equal rules. */
+export function normalized<T extends Port & { ip?: string }>(items: readonly T[]): T[] {
+  const byKey = new Map(items.map((item) => [`${item.ip} ${item.protocol} ${item.port}`, item]));
+  return [...byKey.keys()].sort().map((key) => byKey.get(key)!);
+}
