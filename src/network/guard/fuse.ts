@@ -3,8 +3,9 @@ import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { IpRoute } from "../iproute.ts";
 import type { FusePolicy } from "../model/fuse.ts";
+import { FUSE_MASK } from "../model/rules.ts";
 
-const UNMARKED = "mark 0 mask 0xffffffff";
+const UNMARKED = `mark 0 mask ${FUSE_MASK}`;
 
 /**
  * A policy's priority also names its owner. The lowest number applies, so these yield to every IPsec

@@ -1,7 +1,14 @@
 // Renders the model's rules for nftables.
 import type { Family } from "../../api/rules/ip.ts";
 import type { NftTableId } from "../commands.ts";
-import { ACCEPTED_MARK, type Chains, DEFERRED_MARK, type Rule, SEEN_MARK } from "../model/rules.ts";
+import {
+  ACCEPTED_MARK,
+  type Chains,
+  DEFERRED_MARK,
+  FUSE_MASK,
+  type Rule,
+  SEEN_MARK,
+} from "../model/rules.ts";
 
 export const tableOf = (family: Family, name: string): NftTableId => ({
   family: family === "IPv4" ? "ip" : "ip6",
@@ -22,7 +29,7 @@ const states: Record<NonNullable<Rule["state"]>, string[]> = {
 };
 
 const marks: Record<NonNullable<Rule["mark"]>, string> = {
-  foreign: "meta mark != 0",
+  seen: `meta mark & ${FUSE_MASK} != 0`,
   kubun: `meta mark & ${~(SEEN_MARK ^ ACCEPTED_MARK) >>> 0} == ${SEEN_MARK}`,
   accepted: `meta mark & ${ACCEPTED_MARK} == ${ACCEPTED_MARK}`,
   deferred: `meta mark & ${DEFERRED_MARK | ACCEPTED_MARK} == ${DEFERRED_MARK}`,
@@ -36,7 +43,7 @@ const actions: Record<Rule["action"], string> = {
   drop: "drop",
   ignore: "notrack accept",
   unmark: "meta mark set 0",
-  see: `meta mark set ${SEEN_MARK} accept`,
+  see: `meta mark set meta mark | ${SEEN_MARK} accept`,
   accept: `meta mark set meta mark | ${ACCEPTED_MARK} accept`,
   defer: `meta mark set meta mark | ${DEFERRED_MARK} accept`,
   release: `meta mark set meta mark & ${~(SEEN_MARK ^ DEFERRED_MARK) >>> 0} accept`,

@@ -23,7 +23,7 @@ function send(text: string, changes?: Changes): string {
   let [to, port, mark] = [dialed, Number(dialedPort), Number(wordOf("mark") ?? 0)];
   const kind = kinds[link.replace(/\d+$/, "")] ?? (/^(lab|cali)/.test(link) ? "veth" : "");
   const marks = () => ({
-    foreign: mark !== 0,
+    seen: (mark & 0xfff) !== 0,
     kubun: (mark & ~0x40) === 0x10,
     accepted: (mark & 0x50) === 0x50,
     deferred: (mark & 0x70) === 0x30,
@@ -49,7 +49,7 @@ function send(text: string, changes?: Changes): string {
       if (action === "unmark") mark = 0;
       else if (action === "judge") return isDroppedBy(table, "marks");
       else {
-        if (action === "see") mark = 0x10;
+        if (action === "see") mark |= 0x10;
         if (action === "accept") mark |= 0x50;
         if (action === "defer") mark |= 0x30;
         if (action === "release") mark &= ~0x20;
@@ -71,7 +71,7 @@ function send(text: string, changes?: Changes): string {
   if (isDropped("translated", "seen")) return "dropped";
   const isLocal = LOCAL.includes(to);
   const isFused = isWithin(model.inside, dialed) || (!isLocal && !model.wasForwarding);
-  const isBlocked = isFused && mark === 0 && !states.has("switched");
+  const isBlocked = isFused && !marks().seen && !states.has("switched");
   if (isLocal ? isDropped("input") : isDropped("forward", "transit", "postrouting"))
     return "dropped";
   if (isBlocked) return "blocked";

@@ -9,8 +9,13 @@ import { type Bridge, POD_LINK_KINDS } from "./links.ts";
 import type { Model } from "./model.ts";
 import type { Endpoint, Port } from "./ports.ts";
 
-/** The packet mark that shows the fuse that the rules are in place. Any other mark does too. */
+/** The bit of the packet mark that shows the fuse that the rules are in place. */
 export const SEEN_MARK = 0x10;
+/**
+ * The fuse takes any of these bits for it, because other programs route by exact marks that must not
+ * change. The bits of kube-proxy and Felix do not count: their tables may return from a flush first.
+ */
+export const FUSE_MASK = 0xfff;
 /** The bits of the packet mark for which the machine's own firewall accepts a packet. */
 export const ACCEPTED_MARK = 0x50;
 /** Those that a packet has between the chains `transit` and `postrouting`. */
@@ -31,7 +36,7 @@ export interface Match {
   /** After forwarding: a bridge has switched the packet, which then has no input interface. */
   isSwitched?: true;
   /** "kubun" is SEEN_MARK or ACCEPTED_MARK alone, and "service" kube-proxy's default masquerade bit. */
-  mark?: "foreign" | "kubun" | "accepted" | "deferred" | "service";
+  mark?: "seen" | "kubun" | "accepted" | "deferred" | "service";
   sources?: readonly string[];
   destinations?: readonly string[];
   endpoints?: readonly Endpoint[];
@@ -170,7 +175,7 @@ export function clusterRules(model: Model): Partial<Chains> {
     prerouting: admissionRules(model),
     ...(model.isPrivate && { translated: admissionRules(model) }),
     seen: [
-      ...all("pass", { mark: "foreign" }),
+      ...all("pass", { mark: "seen" }),
       ...all("see", ...fromCluster(model)),
       ...all("pass", ...switched(model)),
       ...all("see", { destinations: inside }, { state: "dnat" }, { endpoints: closed }),
@@ -202,7 +207,8 @@ export function transitRules(model: Model): Partial<Chains> {
   return {
     raw: rawRules(model),
     seen: [
-      ...all("pass", { mark: "foreign" }),
+      // A Service's packets are for its own cluster's rules to see.
+      ...all("pass", { mark: "seen" }, { mark: "service" }),
       ...all("see", { state: "reply" }, { state: "dnat" }, fromGuest),
     ],
     transit: [
