@@ -7,8 +7,10 @@ import { PortClaims } from "../../network/guard/port-claims.ts";
 import { type Listener, onAddress } from "../../network/model/ports.ts";
 import { type PodNetwork, wireGuardRequirements } from "../../network/pod-network.ts";
 import { readText } from "../../platform/files.ts";
+import { hostOf, urlPort } from "../../platform/url-port.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
+import { firstNodeIp } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 
 export const KUBELET_PORT = 10250;
@@ -79,6 +81,22 @@ export function listenersOf(cluster: ClusterFile, networks: readonly PodNetwork[
         }),
       ),
   ];
+}
+
+/**
+ * What another node needs of the first machine.
+ * @param apiServer the HOST:PORT at which that node reaches it
+ */
+export function remoteListeners(podCidr: string, apiServer: string): Listener[] {
+  const url = new URL(`https://${apiServer}`);
+  const api = tcp("the API server", urlPort(url));
+  const others = [
+    kubeletListener(KUBELET_PORT),
+    ...Object.entries(metricsPorts).flatMap(([name, port]) => tcp(name, port)),
+  ];
+  const on = (address: string, listeners: readonly Listener[]): Listener[] =>
+    listeners.map((listener) => ({ ...listener, address, isRemote: true }));
+  return [...on(hostOf(url), api), ...on(firstNodeIp(podCidr), [...api, ...others])];
 }
 
 /** Claims the ports for a start, and releases those of parts that it may not have. */

@@ -11,6 +11,7 @@ import type { NodeNetwork, PodNetwork, Uplink } from "../../network/pod-network.
 import type { Component } from "../../platform/component.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { ensureBridgeAddresses } from "../machine/bridge.ts";
+import { remoteListeners } from "../machine/cluster-listeners.ts";
 import { guardOf } from "../machine/guard.ts";
 import { hostBridge } from "../machine/hosts/namespaces.ts";
 import { applicableSysctls, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
@@ -161,6 +162,8 @@ export async function setUpNetworking(
   const { host, settings, group } = context;
   const { nodeName, agent } = context.credentials;
   const { cluster } = settings;
+  if (!host.podCidrs && agent.host)
+    new PortClaims(host.id).listen("remote", remoteListeners(cluster.podCidr, agent.host));
   const joined = await joinNetwork(context, request);
   const { podCidrs, network, datapath, kernel } = joined;
   const isBuiltIn = cluster.network?.name !== "none";

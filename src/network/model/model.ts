@@ -113,7 +113,7 @@ function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
       .map(({ protocol, port }) => ({ ip, protocol, port }));
   const inside = cidrs(settings.inside, state.inside);
   const listeners = [...settings.listeners, ...input.listeners].filter(
-    ({ address }) => !(address && isLoopback(address)),
+    ({ address, isRemote }) => !isRemote && !(address && isLoopback(address)),
   );
   const exposed = settings.isPrivate ? [] : listeners.filter(({ others }) => others === "anyone");
   const unauthenticated = listeners.filter(({ others }) => others === "nobody");

@@ -25,6 +25,8 @@ export interface Listener extends PortClaim {
   others?: "nobody" | "anyone";
   /** Set if a pod or Service may take the port. */
   yields?: true;
+  /** Set for another node's socket, which an external IP would take from this node. */
+  isRemote?: true;
 }
 
 /** "30080/tcp" or "192.0.2.1 port 80/tcp". */

@@ -12,11 +12,11 @@ import { tryMachine } from "../support/machines/site.ts";
 const CASES = Number(process.env.KUBUN_CASES ?? 6);
 const TIMEOUT = 4 * 3_600_000;
 /** A machine mostly waits. */
-const AT_ONCE = 6;
+const AT_ONCE = CASES > 20 ? 10 : 3;
 
 describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => {
   const totals = { machines: 0, compared: 0, "wrongly open": 0, "wrongly closed": 0 };
-  const lanes: Promise<unknown>[] = Array.from({ length: AT_ONCE }, () => Promise.resolve());
+  const running = new Set<Promise<unknown>>();
   afterAll(() => console.log(JSON.stringify(totals)));
 
   for (let index = 0; index < CASES; index++)
@@ -24,9 +24,12 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
       `on machine ${seed + index} opens what the manual says, and nothing else`,
       async () => {
         const machine = generateMachine(seed + index);
-        const lane = index % AT_ONCE;
-        const tried = lanes[lane]!.then(() => tryMachine(machine));
-        lanes[lane] = Promise.allSettled([tried]);
+        while (running.size >= AT_ONCE) await Promise.race(running);
+        const tried = tryMachine(machine);
+        const ended: Promise<unknown> = Promise.allSettled([tried]).then(() =>
+          running.delete(ended),
+        );
+        running.add(ended);
         const { faults, compared } = await tried;
         totals.machines++;
         totals.compared += compared;
