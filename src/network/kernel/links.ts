@@ -12,6 +12,8 @@ export interface ListedLink extends ListedAddresses {
   address?: string;
   flags: string[];
   master?: string;
+  /** The interface that a VLAN or macvlan is on, or the other end of a veth. */
+  link?: string | null;
   /** Absent for a physical interface. */
   linkinfo?: { info_kind?: string };
 }

@@ -56,6 +56,17 @@ test("in a container, a veth and its bridge lead to other machines", () => {
   expect(rolesOf(network).uplinks).toEqual(["br0", "eth1"]);
 });
 
+test("a veth without an address is an uplink if it carries a macvlan", () => {
+  const network = networkOf(
+    "mv0",
+    { ...link("mv0", "macvlan"), link: "eth0" },
+    link("eth0", "veth"),
+    { ...link("cilium_host", "veth"), link: "cilium_net" },
+    link("cilium_net", "veth"),
+  );
+  expect(rolesOf(network).uplinks).toEqual(["eth0", "mv0"]);
+});
+
 test("each next hop of a default route is an uplink, and no other route makes one", () => {
   const network = networkOf("", link("eth0", "veth"), link("eth1", "veth"));
   const [route] = network.routes;

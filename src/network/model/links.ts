@@ -65,6 +65,9 @@ export function linkRoles({ links, routes }: NetworkState, cluster: ClusterLinks
       .filter(({ dst }) => dst === "default")
       .flatMap(({ dev, nexthops = [] }) => [dev, ...nexthops.map((hop) => hop.dev)]),
   );
+  const carriers = new Set(
+    links.values().flatMap((link) => (POD_LINK_KINDS.includes(kindOf(link)) ? [] : [link.link])),
+  );
   const podNetworks = cluster.podCidrs.map(parseNetwork);
   const isPodGateway = (link: ListedLink): boolean =>
     addressesOf(link).some(({ local }) =>
@@ -80,7 +83,8 @@ export function linkRoles({ links, routes }: NetworkState, cluster: ClusterLinks
       return kinds.every((kind) => kind === "veth" || kind === "tun") ? "guests" : "uplink";
     }
     const hasNetwork = addressesOf(link).some(({ prefixlen: n }) => n !== 32 && n !== 128);
-    return POD_LINK_KINDS.includes(kindOf(link)) && !hasNetwork ? "pod" : "uplink";
+    const isUsed = hasNetwork || carriers.has(link.ifname);
+    return POD_LINK_KINDS.includes(kindOf(link)) && !isUsed ? "pod" : "uplink";
   };
   // A bridge's ports come and go with its guests, and no rule sees them.
   const foreign = [...links.values()]
