@@ -1,6 +1,7 @@
 // Carries the bridge network between machines in VXLAN. Plain routes would require all machines to
 // be on one subnet, and even then most clouds drop packets with pod IPs.
 import { familyOf, formatAddress, type Network, parseNetwork } from "../api/rules/ip.ts";
+import { trySetDeviceSysctl } from "./device-sysctl.ts";
 import { runCommands } from "./host.ts";
 import { IpRoute } from "./iproute.ts";
 import { addressChanges } from "./kernel/addresses.ts";
@@ -91,6 +92,8 @@ async function syncDevice(
       )
     : [];
   await ip.applyOrThrow("ip", [...commands, ...v6]);
+  // A client of --allow-from may come through another machine, and get its replies directly.
+  trySetDeviceSysctl(`ipv4/conf/${name}/rp_filter`, "2");
 }
 
 export async function removeOverlay(clusterId: string): Promise<void> {

@@ -80,6 +80,8 @@ class Site {
   #after = "start";
   #isRunning = false;
   #hasDocker = false;
+  /** Whether Docker has turned forwarding on, on a machine where no cluster had. */
+  #isDockersRouter = false;
   #allowsSource: boolean;
 
   constructor(machine: Machine, network: TestNetwork, one: TestHost, sockets: Sockets) {
@@ -146,8 +148,10 @@ class Site {
         break;
       case "down":
         this.#isRunning = false;
-        // Their namespaces end, and so do the cluster's claims to its CIDRs.
         this.#sources = this.#sources.filter(({ name }) => name !== "pod");
+        // The test has made that pod, so it outlives the cluster.
+        if (machine.network === "plugin")
+          this.#targets = this.#targets.filter(({ name }) => name !== "pod");
         await this.#watch(one.sh("kubun down --name dev --grace-period 0"));
         await this.#checkNothingLeft();
         break;
@@ -223,6 +227,7 @@ class Site {
     if (machine.docker === when) {
       const netns = netnsOf(one, "container");
       this.#hasDocker = true;
+      this.#isDockersRouter = machine.network === "isolated" || this.#after.includes("down");
       this.#sources.push({ name: "container", kind: "container", netns, from: [undefined] });
       this.#sockets.listen(netns, "::", ports.other);
       this.#targets.push({
@@ -368,10 +373,9 @@ class Site {
       if (source.name.endsWith("veth-bridge") && target.kind !== "loopback") return undefined;
       if (this.#mayLag(source) && !this.#moment.isCurrent) return undefined;
     }
-    if (machine.network !== "isolated") return ask(source.kind);
-    // Isolated nodes leave forwarding to the user and to Docker, and to see a change takes a moment.
-    if (this.#mayLag(source) && !this.#moment.isServing) return undefined;
-    return this.#hasDocker && target.kind === "otherNetwork" ? undefined : ask(source.kind);
+    if (machine.network === "isolated" && this.#mayLag(source) && !this.#moment.isServing)
+      return undefined;
+    return this.#isDockersRouter && target.kind === "otherNetwork" ? undefined : ask(source.kind);
   }
 
   /** Whether the cluster must see a change before it closes something for this source. */
