@@ -100,7 +100,6 @@ export const otherWays: readonly Way[] = [
     row: "`kubun kind`",
     start: "kubun kind create cluster",
     hasPods: true,
-    hasUserspaceNat: true,
   },
   {
     name: "kind with the node image",
