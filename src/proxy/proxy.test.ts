@@ -352,3 +352,19 @@ test("an external IP is ignored for as long as it is another Service's cluster I
   expect(await usedIPs()).toEqual(externalIPs);
   expect(events()).toEqual(["AddressInUse 1"]);
 });
+
+test("a Service keeps as many external IPs as give 100,000 combinations with its ports", async () => {
+  const { synced } = await start();
+  const externalIPs = Array.from({ length: 101 }, (_, i) => `192.0.2.${i}`);
+  const ports = Array.from({ length: 1000 }, (_, i) => ({ name: `p${i}`, port: i + 1 }));
+  await resource(api, services, "default").patch("web", "merge", { spec: { externalIPs, ports } });
+  const { spec } = (await synced())[0]![1] as core.Service;
+  expect(spec.externalIPs).toEqual(externalIPs.slice(0, 100));
+  await synced();
+  expect(events()).toEqual(["TooManyAddresses 1"]);
+  const loadBalancerSourceRanges = externalIPs.map((ip) => `${ip}/32`);
+  await resource(api, services, "default").patch("web", "merge", {
+    spec: { loadBalancerSourceRanges },
+  });
+  expect(((await synced())[0]![1] as core.Service).spec.externalIPs).toEqual([]);
+});

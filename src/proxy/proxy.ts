@@ -5,11 +5,16 @@ import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type FlagValues, type Settings, withDefaults } from "../api/options/settings.ts";
-import { explainUnusablePorts, serviceKeyOf } from "../api/rules/endpoint-slices.ts";
+import {
+  explainUnusablePorts,
+  MAX_ADDRESS_PORTS,
+  serviceKeyOf,
+} from "../api/rules/endpoint-slices.ts";
 import type { ProxyMode } from "../api/rules/proxy-mode.ts";
 import {
   clusterIPsOf,
   externalAddressesOf,
+  surplusAddressesOf,
   withoutExternalAddresses,
 } from "../api/rules/services.ts";
 import { ZONE_LABEL } from "../api/rules/well-known.ts";
@@ -491,6 +496,12 @@ export class KubeProxy implements Component, ProxyStatus {
       this.#ignored.getOrInsertComputed(key, () => new Set()).add(message);
     };
     for (const slice of slices) report("InvalidEndpointPort", explainUnusablePorts(slice));
+    const [surplus] = surplusAddressesOf(service);
+    report(
+      "TooManyAddresses",
+      surplus &&
+        `Ignoring the external addresses from ${surplus} on: the Service has more than ${MAX_ADDRESS_PORTS} combinations of a port and an address or source range`,
+    );
     for (const ip of this.#takenAddresses(service))
       report("AddressInUse", `Ignoring the address ${ip}: it is another Service's cluster IP`);
   }
@@ -505,7 +516,12 @@ export class KubeProxy implements Component, ProxyStatus {
   /** Returns the Service, without the external addresses that it may not have. */
   #service(key: string): coreV1.Service | undefined {
     const stored = this.#informers.for(services).lister.get(key);
-    const service = stored && withoutExternalAddresses(stored, this.#takenAddresses(stored));
+    const service =
+      stored &&
+      withoutExternalAddresses(stored, [
+        ...this.#takenAddresses(stored),
+        ...surplusAddressesOf(stored),
+      ]);
     const { gates } = this.componentInfo;
     const allowsExternalIPs =
       !gates.has("ExternalIPsDeprecated") || gates.enabled("AllowServiceExternalIPs");

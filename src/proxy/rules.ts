@@ -48,6 +48,8 @@ function hashOf(text: string): string {
 
 /** A Service with more endpoints than this gets its own chain. */
 export const MAX_MAP_ENDPOINTS = 100;
+/** So does one with more external addresses, each of which would need a copy of its Maglev table. */
+const MAX_MAP_ADDRESSES = 4;
 /** The shared chain that picks one of a Service's endpoints at random. */
 export const randomChain = (endpoints: number): string => `to-one-of-${endpoints}`;
 
@@ -179,7 +181,12 @@ function addPort(
     !chainPerService && p.affinity === undefined && endpoints.length <= MAX_MAP_ENDPOINTS;
   const usesMaps = fitsMaps(internal);
   const externalMapHash =
-    !p.externalPolicyLocal && !p.isGateway && fitsMaps(p.cluster) ? chainHash : undefined;
+    !p.externalPolicyLocal &&
+    !p.isGateway &&
+    allExternalIPs.length <= MAX_MAP_ADDRESSES &&
+    fitsMaps(p.cluster)
+      ? chainHash
+      : undefined;
   const usesCluster = (external && !externalMapHash) || !(p.internalPolicyLocal || usesMaps);
   const usesLocal = (p.internalPolicyLocal && !usesMaps) || (external && p.externalPolicyLocal);
   if (usesCluster && p.cluster.length > 0) chains.set(clusterChain, balance(p.cluster));

@@ -188,9 +188,11 @@ export function servicePorts(
     .filter((i) => (i.ipMode ?? "VIP") === "VIP")
     .map((i) => i.ip ?? "");
   const loadBalancerVIPs = [...new Set(addressesOf(family, loadBalancerIPs))];
-  const externalIPs = [...new Set(addressesOf(family, spec.externalIPs ?? []))].filter(
-    (ip) => !loadBalancerVIPs.includes(ip),
-  );
+  const externalIPs = [
+    ...new Set(addressesOf(family, spec.externalIPs ?? [])).difference(new Set(loadBalancerVIPs)),
+  ];
+  const sourceRanges =
+    loadBalancerVIPs.length > 0 ? sourceRangesOf(service, family, loadBalancerVIPs, localNode) : [];
   const targets = targetsByPort(slices, family);
   const sticky = spec.sessionAffinity === "ClientIP";
   return (spec.ports ?? []).map((p) => {
@@ -210,10 +212,7 @@ export function servicePorts(
       nodePort: p.nodePort ?? 0,
       externalIPs,
       loadBalancerVIPs,
-      loadBalancerSourceRanges:
-        loadBalancerVIPs.length > 0
-          ? sourceRangesOf(service, family, loadBalancerVIPs, localNode)
-          : [],
+      loadBalancerSourceRanges: sourceRanges,
       affinity: sticky
         ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800)
         : undefined,

@@ -27,3 +27,12 @@ test("a number out of range is explained, and a port without a number is no mist
   expect(explainUnusablePorts(sliceOf({ name: "all" }))).toBeUndefined();
   expect(usablePorts(sliceOf({ name: "all" }))).toEqual([]);
 });
+
+test("a slice with more than 100,000 combinations of an address and a port has no usable port", () => {
+  const ports = Array.from({ length: 100 }, (_, i) => ({ name: `p${i}`, port: 80 }));
+  const endpoints = Array.from({ length: 500 }, () => ({ addresses: ["192.0.2.1", "192.0.2.2"] }));
+  expect(usablePorts({ ...sliceOf(...ports), endpoints })).toHaveLength(100);
+  const large = { ...sliceOf(...ports, { port: 80 }), endpoints };
+  expect(usablePorts(large)).toEqual([]);
+  expect(explainUnusablePorts(large)).toContain("more than 100000 combinations");
+});

@@ -1,5 +1,7 @@
 import type * as coreV1 from "../gen/core/v1.ts";
+import { MAX_ADDRESS_PORTS } from "./endpoint-slices.ts";
 import { formatAddress, parseAddress } from "./ip.ts";
+import { loadBalancerSourceRanges } from "./source-ranges.ts";
 
 type ClusterIPFields = Pick<coreV1.ServiceSpec, "clusterIPs" | "clusterIP">;
 
@@ -14,6 +16,17 @@ export const externalAddressesOf = ({ spec, status }: coreV1.Service): string[] 
   [...(spec?.externalIPs ?? []), ...(status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip)]
     .map(canonical)
     .filter((ip) => ip !== "");
+
+/**
+ * The external addresses that exceed `MAX_ADDRESS_PORTS`. If the source ranges do, those are all,
+ * because an address must not be served without them.
+ */
+export function surplusAddressesOf(service: coreV1.Service): string[] {
+  const limit = MAX_ADDRESS_PORTS / (service.spec.ports?.length || 1);
+  return externalAddressesOf(service).slice(
+    loadBalancerSourceRanges(service).length > limit ? 0 : limit,
+  );
+}
 
 function canonical(text = ""): string {
   const address = parseAddress(text);
@@ -30,7 +43,8 @@ export function withoutExternalAddresses(
 ): coreV1.Service {
   if (ips.length === 0) return service;
   const { spec, status } = service;
-  const isKept = (ip: string | undefined): boolean => !ips.includes(canonical(ip));
+  const removed = new Set(ips);
+  const isKept = (ip: string | undefined): boolean => !removed.has(canonical(ip));
   const ingress = status?.loadBalancer?.ingress?.filter(({ ip }) => isKept(ip));
   return {
     ...service,

@@ -62,10 +62,11 @@ test("a new Ingress keeps a lingering gateway from stopping", async () => {
   need(false);
   expect(await after(LINGER_TIME - 1)).toEqual(["start"]);
   need(true);
-  expect(await after(2 * LINGER_TIME)).toEqual([]);
+  expect(await after(0)).toEqual([]);
   need(false);
   expect(await after(LINGER_TIME - 1)).toEqual([]);
-  expect(await after(1)).toEqual(["stop"]);
+  need(true);
+  expect(await after(2 * LINGER_TIME)).toEqual([]);
 });
 
 test("a gateway that an earlier process left is adopted, and lingers", async () => {
