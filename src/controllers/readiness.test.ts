@@ -1,11 +1,12 @@
 // @integration
+
 import { expect, test } from "bun:test";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { defineWidgets } from "../apiserver/testing/raw-requests.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { startApiServer } from "../testing/api-server.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { until } from "../testing/until.ts";
-import { ControllerManager } from "./mod.ts";
 
 test("a custom resource that cannot be listed leaves the controller manager ready, unlike a built-in one", async () => {
   await using server = await startApiServer();
@@ -28,7 +29,7 @@ test("a custom resource that cannot be listed leaves the controller manager read
         throw new Error("the conversion webhook is down");
       },
     });
-    const manager = new ControllerManager({
+    const manager = new CheckedManager({
       transport,
       kubernetesVersion: DEFAULT_VERSION,
       controllers: ["garbagecollector"],
@@ -38,7 +39,8 @@ test("a custom resource that cannot be listed leaves the controller manager read
       await until("a list has been retried", () => failures > 1);
       return manager.notReady();
     } finally {
-      await manager.stop();
+      // The check would wait for the lists that keep failing.
+      await manager.kill();
     }
   }
 
