@@ -4,13 +4,13 @@ import { join, resolve } from "node:path";
 import { versionChanges } from "../../src/api/features/changes.ts";
 import { fieldName, keptFields } from "../../src/api/features/fields.ts";
 import { featureGateTable, gatesByComponent } from "../../src/api/features/table.ts";
+import { resourceKinds } from "../../src/api/kinds/mod.ts";
 import {
   allMessages,
   type FieldSchema,
   type MessageSchema,
   reachableMessages,
 } from "../../src/api/schema.ts";
-import { kinds } from "../../src/testing/default-version.ts";
 
 const root = resolve(import.meta.dirname, "../..");
 
@@ -66,7 +66,7 @@ async function unusedInCode(): Promise<string[]> {
 
 if (import.meta.main) {
   const written = new Set(
-    kinds
+    resourceKinds
       .flatMap((kind) => [...reachableMessages(kind.schema)])
       .flatMap((message) => message.jsonFields),
   );

@@ -467,13 +467,16 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   }
 }
 
-const selectionRules: OptionRules<Selection & Transform<KubeObject>> = {
+type SharedOptions<T> = Selection & Transform<T> & Pick<InformerOptions, "mayBeUnserved">;
+
+const selectionRules: OptionRules<SharedOptions<KubeObject>> = {
   types: {
     namespace: "string",
     labelSelector: "string",
     fieldSelector: "string",
     metadataOnly: "boolean",
     keep: "function",
+    mayBeUnserved: "boolean",
   },
   limits: readLimits,
 };
@@ -511,7 +514,7 @@ export class InformerFactory implements AsyncDisposable {
    */
   for<T extends KubeObject>(
     of: GroupVersionResource & { item?: T },
-    selection: Selection & Transform<T> = {},
+    selection: SharedOptions<T> = {},
   ): Informer<T> {
     checkOptions("InformerFactory.for", selection, selectionRules);
     const key = JSON.stringify([

@@ -128,6 +128,7 @@ export const resourceClaims = builtin("resource.k8s.io/v1/ResourceClaim");
 export const resourceClaimTemplates = builtin("resource.k8s.io/v1/ResourceClaimTemplate");
 export const deviceClasses = builtin("resource.k8s.io/v1/DeviceClass");
 export const deviceTaintRules = builtin("resource.k8s.io/v1/DeviceTaintRule");
+export const podGroups = builtin("scheduling.k8s.io/v1beta1/PodGroup");
 export const resourceSlices = builtin("resource.k8s.io/v1/ResourceSlice");
 export const volumeAttachments = builtin("storage.k8s.io/v1/VolumeAttachment");
 export const csiDrivers = builtin("storage.k8s.io/v1/CSIDriver");

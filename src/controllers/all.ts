@@ -34,6 +34,7 @@ import "./serviceaccount/controller.ts";
 import "./serviceaccounttoken/controller.ts";
 import "./servicecidr/controller.ts";
 import "./statefulset/controller.ts";
+import "./podgroupprotection/controller.ts";
 import "./storageprotection/controller.ts";
 import "./storageversionmigrator/controller.ts";
 import "./tainteviction/controller.ts";

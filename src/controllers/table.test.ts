@@ -50,13 +50,16 @@ test("kubeadm's bootstrap controllers run when named, and are off by default", (
 });
 
 test("an unimplemented controller is reported when its feature gate is enabled", () => {
-  const gates = new FeatureGates({ GenericWorkload: true }, DEFAULT_VERSION);
-  const reason = "podgroup-protection-controller is not running: PodGroups are not served";
+  const gates = new FeatureGates({ StorageVersionAPI: true }, DEFAULT_VERSION);
+  const reason =
+    "storageversion-garbage-collector-controller is not running: StorageVersions are not served";
   expect([unimplementedWarnings(["*"], gates), unimplementedWarnings(["job"], gates)]).toEqual([
     [reason],
     [],
   ]);
-  expect(unimplementedWarnings(["podgroup-protection-controller"], defaultGates)).toEqual([
-    "podgroup-protection-controller is not running: feature gate GenericWorkload is disabled",
+  expect(
+    unimplementedWarnings(["storageversion-garbage-collector-controller"], defaultGates),
+  ).toEqual([
+    "storageversion-garbage-collector-controller is not running: feature gate StorageVersionAPI is disabled",
   ]);
 });

@@ -62,10 +62,6 @@ export const unimplementedControllers: Readonly<Record<string, UnimplementedCont
     reason: "StorageVersions are not served",
     requiredFeatureGates: ["StorageVersionAPI"],
   },
-  "podgroup-protection-controller": {
-    reason: "PodGroups are not served",
-    requiredFeatureGates: ["GenericWorkload"],
-  },
   "resourcepoolstatusrequest-controller": {
     reason: "ResourcePoolStatusRequests are not served",
     requiredFeatureGates: ["DRAResourcePoolStatus"],

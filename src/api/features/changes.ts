@@ -107,6 +107,7 @@ export const versionChanges = {
       "The Event for a volume on another node says 'Waiting for detach', not 'Multi-Attach error'.",
   },
   "1.37": {
+    PodGroupV1beta1: "Workload and PodGroup are served as v1beta1.",
     DeviceTaintRuleV1: "DeviceTaintRule is served as v1.",
     StatefulSetErrorPerField: "Each changed immutable field of a StatefulSet gets its own error.",
     JobLabelsCheckedOnCreateOnly: "An update of a Job does not validate its generated labels.",

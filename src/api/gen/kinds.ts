@@ -27,6 +27,7 @@ import type * as resourceV1 from "./resource/v1.ts";
 import type * as resourceV1beta1 from "./resource/v1beta1.ts";
 import type * as resourceV1beta2 from "./resource/v1beta2.ts";
 import type * as schedulingV1 from "./scheduling/v1.ts";
+import type * as schedulingV1beta1 from "./scheduling/v1beta1.ts";
 import type * as storageV1 from "./storage/v1.ts";
 import type * as storageV1beta1 from "./storage/v1beta1.ts";
 import type * as storagemigrationV1 from "./storagemigration/v1.ts";
@@ -119,6 +120,8 @@ export interface Kinds {
   "resource.k8s.io/v1beta2/DeviceClass": resourceV1beta2.DeviceClass;
   "resource.k8s.io/v1beta2/DeviceTaintRule": resourceV1beta2.DeviceTaintRule;
   "scheduling.k8s.io/v1/PriorityClass": schedulingV1.PriorityClass;
+  "scheduling.k8s.io/v1beta1/PodGroup": schedulingV1beta1.PodGroup;
+  "scheduling.k8s.io/v1beta1/Workload": schedulingV1beta1.Workload;
   "storage.k8s.io/v1/StorageClass": storageV1.StorageClass;
   "storage.k8s.io/v1/VolumeAttachment": storageV1.VolumeAttachment;
   "storage.k8s.io/v1/CSIDriver": storageV1.CSIDriver;

@@ -39,7 +39,7 @@ import { ownerReferencesPermissionEnforcement } from "./owners.ts";
 import { podNodeSelector, podTolerationRestriction } from "./placement.ts";
 import { podSecurity } from "./pod-security/mod.ts";
 import { nodeDeclaredFeatureValidator, podResizeValidator } from "./pod-updates.ts";
-import { defaultTolerationSeconds, priority, runtimeClass } from "./pods.ts";
+import { defaultTolerationSeconds, podGroupProtection, priority, runtimeClass } from "./pods.ts";
 import { mutatingAdmissionPolicy, validatingAdmissionPolicy } from "./policies/mod.ts";
 import { resourceQuota } from "./quota/mod.ts";
 import { serviceAccount } from "./service-account.ts";
@@ -75,6 +75,7 @@ const table: Readonly<Record<string, AdmissionPluginFactory>> = {
   ExtendedResourceToleration: extendedResourceToleration,
   DefaultStorageClass: defaultStorageClass,
   StorageObjectInUseProtection: storageObjectInUseProtection,
+  PodGroupProtection: podGroupProtection,
   OwnerReferencesPermissionEnforcement: ownerReferencesPermissionEnforcement,
   PersistentVolumeClaimResize: persistentVolumeClaimResize,
   RuntimeClass: runtimeClass,

@@ -1,12 +1,15 @@
-// The admission plugins DefaultTolerationSeconds, Priority and RuntimeClass, which set pod fields
-// from cluster-wide configuration.
+// The admission plugins DefaultTolerationSeconds, Priority, PodGroupProtection and RuntimeClass, which
+// set the fields that scheduling depends on.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as nodeV1 from "../../api/gen/node/v1.ts";
 import type * as scheduling from "../../api/gen/scheduling/v1.ts";
+import type { PodGroup } from "../../api/gen/scheduling/v1beta1.ts";
 import { compareQuantity } from "../../api/quantity.ts";
+import { POD_GROUP_FINALIZER } from "../../api/rules/pod-groups.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 import { forbidden } from "../../api/status.ts";
+import type { AdmissionRequest } from "../registry/registry.ts";
 import {
   type AdmissionPluginFactory,
   isPodCreate,
@@ -57,12 +60,58 @@ function defaultClass(
   return found;
 }
 
+/** Returns the class that a spec names, or names the default class in it. */
+async function resolveClass(
+  source: Parameters<AdmissionPluginFactory>[0],
+  request: AdmissionRequest,
+  spec: { priorityClassName?: string | undefined },
+): Promise<scheduling.PriorityClass | undefined> {
+  const { priorityClassName: name } = spec;
+  if (!name) {
+    const fallback = defaultClass(source);
+    if (fallback) spec.priorityClassName = fallback.metadata.name;
+    return fallback;
+  }
+  const found = await source.get("scheduling.k8s.io", "priorityclasses", undefined, name);
+  if (!found) throw refusal(request, `no PriorityClass with name ${name} was found`);
+  return found as scheduling.PriorityClass;
+}
+
+const isPodGroupCreate = ({ operation, kind }: AdmissionRequest): boolean =>
+  operation === "create" && kind.kind === "PodGroup" && kind.group === "scheduling.k8s.io";
+
+async function setGroupPriority(
+  source: Parameters<AdmissionPluginFactory>[0],
+  request: AdmissionRequest,
+): Promise<void> {
+  const { spec } = request.object as unknown as PodGroup;
+  const value = (await resolveClass(source, request, spec))?.value ?? 0;
+  spec.priority ??= value;
+  if (spec.priority !== value)
+    throw refusal(
+      request,
+      `priority set in the pod group (${spec.priority}) must match the priority computed (${value}) based on the priority class set in the spec`,
+    );
+}
+
+/** Keeps a PodGroup until its pods have ended. A controller removes the finalizer. */
+export const podGroupProtection: AdmissionPluginFactory = () => ({
+  admit(request) {
+    if (!isPodGroupCreate(request)) return;
+    const { metadata } = request.object;
+    const { finalizers = [] } = metadata;
+    if (!finalizers.includes(POD_GROUP_FINALIZER))
+      metadata.finalizers = [...finalizers, POD_GROUP_FINALIZER];
+  },
+});
+
 /**
- * Resolves a pod's priorityClassName to a priority. Also protects system classes, and allows only
+ * Resolves the priorityClassName of a pod or a PodGroup to a priority. Also protects system classes, and allows only
  * one default class.
  */
 export const priority: AdmissionPluginFactory = (source) => ({
   async admit(request) {
+    if (isPodGroupCreate(request)) return setGroupPriority(source, request);
     if (!isPodWrite(request)) return;
     const pod = request.object as unknown as core.Pod;
     if (request.old) {
@@ -72,24 +121,7 @@ export const priority: AdmissionPluginFactory = (source) => ({
       if (preemptionPolicy !== undefined) pod.spec.preemptionPolicy ??= preemptionPolicy;
       return;
     }
-    let found: scheduling.PriorityClass | undefined;
-    if (pod.spec.priorityClassName) {
-      found = (await source.get(
-        "scheduling.k8s.io",
-        "priorityclasses",
-        undefined,
-        pod.spec.priorityClassName,
-      )) as scheduling.PriorityClass | undefined;
-      if (!found)
-        throw forbidden(
-          { resource: "pods" },
-          nameInErrors(pod),
-          `no PriorityClass with name ${pod.spec.priorityClassName} was found`,
-        );
-    } else {
-      found = defaultClass(source);
-      if (found) pod.spec.priorityClassName = found.metadata.name;
-    }
+    const found = await resolveClass(source, request, pod.spec);
     const value = found?.value ?? 0;
     if (pod.spec.priority !== undefined && pod.spec.priority !== value) {
       throw forbidden(

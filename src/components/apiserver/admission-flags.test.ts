@@ -41,7 +41,7 @@ test("all of upstream's plugins exist, except those of disabled features", async
   const parse = admissionFlags["enable-admission-plugins"].parse;
   expect(parse("NodeRestriction,ServiceAccount")).toEqual(["NodeRestriction", "ServiceAccount"]);
   expect(() => parse("Nonsense")).toThrow('enable-admission-plugins plugin "Nonsense" is unknown');
-  const off = ["PodGroupProtection", "PodGroupWorkloadExists"];
+  const off = ["PodGroupWorkloadExists"];
   expect([...admissionPlugins, ...off].sort()).toEqual([...pluginNames].sort());
   const none = () => "";
   expect(await openAdmission(["ServiceAccount"], [], undefined, none, defaultGates)).toEqual({});

@@ -1,4 +1,5 @@
 // The controllers of nodes and their devices.
+import { hasPodGroups } from "../../api/features/pod-groups.ts";
 import { eventsRule, READ, rule } from "../../api/rules/rbac.ts";
 import type { ControllerDescriptors, Permissions } from "./descriptor.ts";
 
@@ -70,6 +71,21 @@ export const nodeControllers: ControllerDescriptors = {
             ctx,
             s.concurrentResourceclaimSyncs || s.concurrentResourceClaimSyncs,
           )
+        : undefined,
+  },
+  "podgroup-protection-controller": {
+    serviceAccount: "podgroup-protection-controller",
+    rules: [],
+    conditionalRules: [
+      [
+        { gate: "GenericWorkload", since: "1.37" },
+        rule("get list watch update", "scheduling.k8s.io", "podgroups"),
+        rule(READ, "core", "pods"),
+      ],
+    ],
+    create: async (ctx) =>
+      hasPodGroups(ctx.gates)
+        ? (await import("../podgroupprotection/controller.ts")).podGroupProtection(ctx)
         : undefined,
   },
   "device-taint-eviction-controller": {

@@ -67,6 +67,8 @@ interface ServersOptions {
   hasPolicies?: boolean;
   /** Serves every beta version. */
   hasBetas?: boolean;
+  /** Serves PodGroups, with the admission that scheduling needs. */
+  hasPodGroups?: boolean;
   /** Turns on admission webhooks, and makes this the authentication and authorization webhook. */
   webhook?: WebhookServer | undefined;
 }
@@ -107,20 +109,27 @@ function webhookFlags({ url, ca }: WebhookServer, kubeconfig: string): Record<st
 export async function startServers({
   hasWatchCache = false,
   hasPolicies = false,
-  hasBetas = false,
+  hasPodGroups = false,
+  hasBetas = hasPodGroups,
   webhook,
 }: ServersOptions = {}): Promise<Servers> {
   await using resources = new AsyncDisposableStack();
   const versions = versionsOf("kube-apiserver");
   const disabledAdmission = racingAdmission.filter(
-    (name) => !(hasPolicies && name.endsWith("Policy")) && !(webhook && name.endsWith("Webhook")),
+    (name) =>
+      !(hasPolicies && name.endsWith("Policy")) &&
+      !(webhook && name.endsWith("Webhook")) &&
+      !(hasPodGroups && name === "Priority"),
   );
+  // No node controller would remove its taint.
+  if (hasPodGroups) disabledAdmission.push("TaintNodesByCondition");
   const needsBeta = (hasPolicies || hasBetas) && ["1.34", "1.35"].includes(versions.kubun);
   const etcd = resources.use(await startEtcd());
   const featureGates = {
     ...gatesBeside(versions, onSince135),
     ...(needsBeta && { MutatingAdmissionPolicy: true }),
     ...(hasBetas && gatesOfBetaKinds),
+    ...(hasPodGroups && { GenericWorkload: true }),
   };
   const options = {
     disabledAdmission,

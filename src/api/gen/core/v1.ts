@@ -1785,9 +1785,9 @@ export interface PodSpec {
   resources?: ResourceRequirements;
   /** The hostname that the containers see, of at most 64 characters. It does not change DNS records. Immutable in a Pod. Needs the feature gate HostnameOverride (off by default before 1.35). Otherwise, the API server silently drops the field when it is first set. */
   hostnameOverride?: string;
-  /** The Workload and the group of pods that this pod is scheduled with. Immutable in a Pod. Needs the feature gate GenericWorkload (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
+  /** The Workload and the group of pods that this pod is scheduled with. Immutable in a Pod. Needs the feature gate GenericWorkload (off by default). Otherwise, the API server silently drops the field when it is first set. */
   workloadRef?: WorkloadReference;
-  /** The group that the pod is scheduled with. Immutable in a Pod. Needs the feature gate GenericWorkload (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
+  /** The group that the pod is scheduled with. Immutable in a Pod. Needs the feature gate GenericWorkload (off by default). Otherwise, the API server silently drops the field when it is first set. */
   schedulingGroup?: PodSchedulingGroup;
   /** Who handles EvictionRequests for this pod. Immutable in a Pod. Needs the feature gate EvictionRequestAPI (off by default). Otherwise, the API server silently drops the field when it is first set. kubun does not implement this feature. */
   evictionResponders?: EvictionResponder[];

@@ -86,6 +86,8 @@ import { resourceClaimTemplateV1beta2 as resourceResourceClaimTemplateV1beta2 } 
 import { deviceClassV1beta2 as resourceDeviceClassV1beta2 } from "../resource/device-class-v1beta2.ts";
 import { deviceTaintRuleV1beta2 as resourceDeviceTaintRuleV1beta2 } from "../resource/device-taint-rule-v1beta2.ts";
 import { priorityClass as schedulingPriorityClass } from "../scheduling/priority-class.ts";
+import { podGroup as schedulingPodGroup } from "../scheduling/pod-group.ts";
+import { workload as schedulingWorkload } from "../scheduling/workload.ts";
 import { storageClass as storageStorageClass } from "../storage/storage-class.ts";
 import { volumeAttachment as storageVolumeAttachment } from "../storage/volume-attachment.ts";
 import { csiDriver as storageCsiDriver } from "../storage/csi-driver.ts";
@@ -182,6 +184,8 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "resource.k8s.io/v1beta2/DeviceClass": resourceDeviceClassV1beta2,
   "resource.k8s.io/v1beta2/DeviceTaintRule": resourceDeviceTaintRuleV1beta2,
   "scheduling.k8s.io/v1/PriorityClass": schedulingPriorityClass,
+  "scheduling.k8s.io/v1beta1/PodGroup": schedulingPodGroup,
+  "scheduling.k8s.io/v1beta1/Workload": schedulingWorkload,
   "storage.k8s.io/v1/StorageClass": storageStorageClass,
   "storage.k8s.io/v1/VolumeAttachment": storageVolumeAttachment,
   "storage.k8s.io/v1/CSIDriver": storageCsiDriver,

@@ -16,6 +16,8 @@ export const TRUST_BUNDLE_READER = "system:cluster-trust-bundle-discovery";
 type Row = readonly [when: FeatureCondition, role: string, ...rules: rbac.PolicyRule[]];
 
 const [CERTIFICATES, RESOURCE] = ["certificates.k8s.io", "resource.k8s.io"];
+const SCHEDULING = "scheduling.k8s.io";
+const withPodGroups: FeatureCondition = { gate: "GenericWorkload", since: "1.37" };
 const SCHEDULER = "system:kube-scheduler";
 const bindsClaims = rule("update patch", RESOURCE, "resourceclaims/binding");
 const readsBundles = rule(READ, CERTIFICATES, "clustertrustbundles");
@@ -43,6 +45,19 @@ const rows: readonly Row[] = [
   [{ gate: "DRAExtendedResource" }, SCHEDULER, rule("create delete", RESOURCE, "resourceclaims")],
   [{ gate: "DRADeviceTaintRules" }, SCHEDULER, readsTaintRules],
   [{ gate: "DRAResourceClaimGranularStatusAuthorization" }, SCHEDULER, bindsClaims],
+
+  [
+    withPodGroups,
+    "system:aggregate-to-view",
+    rule(READ, SCHEDULING, "podgroups podgroups/status workloads"),
+  ],
+  [withPodGroups, "system:aggregate-to-edit", rule(WRITE, SCHEDULING, "podgroups workloads")],
+  [
+    withPodGroups,
+    SCHEDULER,
+    rule(READ, SCHEDULING, "podgroups"),
+    rule("patch update", SCHEDULING, "podgroups/status"),
+  ],
 ];
 
 /** The rules that apply to a cluster, by the full name of their role. */
