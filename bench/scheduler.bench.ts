@@ -91,7 +91,7 @@ async function bare(workload: Workload, max: number): Promise<Run> {
 export default async function scheduler({ quick, only }: BenchOptions): Promise<Row[]> {
   const chosen = workloads.filter(({ name }) => only.test(name));
   const rows: Row[] = [];
-  for (const workload of chosen.filter(({ arrival }) => arrival === undefined)) {
+  for (const workload of chosen.filter(({ arrival, gang }) => arrival === undefined && !gang)) {
     const runs: Run[] = [];
     for (let i = 0; i < (quick ? 1 : 3); i++)
       runs.push(await bare(workload, quick ? 1000 : Number.MAX_SAFE_INTEGER));

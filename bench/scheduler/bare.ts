@@ -1,4 +1,5 @@
 // A workload on the scheduler's queue, cache and cycle alone.
+
 import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 import { SELECTOR_INDEX, selectorIndexOf } from "../../src/client/service-index.ts";
 import { Store } from "../../src/client/store.ts";
@@ -11,6 +12,7 @@ import { findCandidates, pickOneNodeForPreemption } from "../../src/scheduler/pr
 import { SchedulingQueue } from "../../src/scheduler/queue.ts";
 import { defaultProfile } from "../../src/scheduler/testing.ts";
 import { Topology } from "../../src/scheduler/topology.ts";
+import { singleVictim } from "../../src/scheduler/victims.ts";
 import { gatedPod, nodeOf, otherPod, pauseOf, podOf, serviceOf } from "./objects.ts";
 import type { Workload } from "./workloads.ts";
 
@@ -136,7 +138,7 @@ export class Bare {
       info,
       preemptionCandidates,
       this.#cache,
-      [],
+      { budgets: [], victimsOf: (placed) => placed.map(singleVictim) },
       () => undefined,
       this.#random,
     );

@@ -8,6 +8,7 @@ import {
   coreEvents,
   namespaces,
   nodes,
+  podGroups,
   pods,
   resource,
   services,
@@ -76,6 +77,14 @@ async function fill(api: ApiTransport, workload: Workload, measured: number): Pr
     await api.create({ ...services, namespace: "sched-0" }, serviceOf(workload));
   if (workload.meanwhile === "gated")
     await each(Math.min(10_000, measured), (i) => makePod(api, gatedPod(i)));
+  const { gang } = workload;
+  if (gang)
+    await each(Math.ceil(measured / gang), (i) =>
+      resource(api, podGroups, "sched-0").create({
+        metadata: { name: `gang-${i}` },
+        spec: { schedulingPolicy: { gang: { minCount: Math.min(gang, measured) } } },
+      }),
+    );
   await each(workload.before, (i) => {
     const pod = podOf(workload, i);
     return makePod(api, { ...pod, spec: { ...pod.spec, nodeName: `node-${i % workload.nodes}` } });
@@ -143,7 +152,9 @@ export async function bind(
 ): Promise<BindResult> {
   await using cleanup = new AsyncDisposableStack();
   const server = cleanup.use(await Server.make(ours, `0-${availableParallelism() - 1}`));
-  await server.up([`--disable-admission-plugins=${disabledAdmission}`]);
+  const gates = workload.gang ? ["--feature-gates=GenericWorkload=true"] : [];
+  const apis = workload.gang ? ["--runtime-config=scheduling.k8s.io/v1beta1=true"] : [];
+  await server.up([`--disable-admission-plugins=${disabledAdmission}`, ...gates, ...apis]);
   const kubeconfig = server.writeKubeconfig();
   const api = new HttpTransport(await loadKubeconfig(kubeconfig));
   cleanup.defer(() => api.close());
@@ -184,6 +195,7 @@ export async function bind(
     `--secure-port=${port}`,
     "--bind-address=127.0.0.1",
     "--leader-elect=false",
+    ...gates,
   ];
   const scheduler = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
   const waitUntil = <T>(what: string, condition: () => T | undefined) =>

@@ -24,6 +24,8 @@ export interface Workload {
    * are pending when it starts.
    */
   arrival?: number;
+  /** The pods form gangs of this size. It runs on an apiserver only. */
+  gang?: number;
   /** The run fails unless pods are preempted. */
   preempts?: boolean;
 }
@@ -195,6 +197,10 @@ export const workloads: readonly Workload[] = [
       },
     },
     each: (i) => ({ namespace: `ns-${i % 100}` }),
+  }),
+  of("Gangs", 0, 5000, 0, {
+    gang: 1000,
+    each: (i) => ({ spec: { schedulingGroup: { podGroupName: `gang-${Math.floor(i / 1000)}` } } }),
   }),
   of("MixedTemplates", 3000, 2000, 0, { nodes: 1000, zones: 3, each: mixed }),
   of("MixedTemplatesArriving", 3000, 1500, 0, { nodes: 1000, zones: 3, each: mixed, arrival: 100 }),

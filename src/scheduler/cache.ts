@@ -13,9 +13,12 @@ import type { NodeInfo } from "./node-info.ts";
 import { PodCounts } from "./pod-counts.ts";
 import { type PodFootprint, podFootprint, podKey } from "./pod-info.ts";
 
-interface PodState {
+export interface PlacedPod {
   info: PodFootprint;
   nodeInfo: NodeInfo;
+}
+
+interface PodState extends PlacedPod {
   /** The informer has not confirmed the binding yet. */
   isAssumed: boolean;
 }
@@ -133,6 +136,11 @@ export class Cache {
   assumePod(info: PodFootprint, node: string, counted = false): void {
     if (this.#pods.get(info.key)) throw new Error(`pod ${info.key} is in the cache already`);
     this.#addPod(info, node, true, !counted);
+  }
+
+  /** Where a bound or assumed pod is. */
+  placement(key: string): PlacedPod | undefined {
+    return this.#pods.get(key);
   }
 
   isAssumed(key: string): boolean {

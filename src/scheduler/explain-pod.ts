@@ -1,6 +1,7 @@
 // Explains a pod's scheduling against a snapshot of a live cluster.
 import { type Features, gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
+import { groupKeyOf } from "../api/rules/pod-groups.ts";
 import type { StatusError } from "../api/status.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { realClock } from "../platform/time/clock.ts";
@@ -10,6 +11,7 @@ import { Devices } from "./devices/mod.ts";
 import { withGeneratedClaims } from "./devices/preview.ts";
 import { type Explanation, explain } from "./explain.ts";
 import { profilesOf } from "./framework/profile.ts";
+import { groupWait } from "./group-explain.ts";
 import { SchedulerInformers } from "./informers.ts";
 import { Namespaces } from "./namespaces.ts";
 import { toNodeState } from "./plugin-runner.ts";
@@ -60,7 +62,13 @@ export async function explainPod(
     { ...sources.devices, claims: simulated.claims },
     { transport, gates, clock: realClock, explainMode: true, warn() {} },
   );
+  const groupKey = groupKeyOf(pod);
+  const waitsFor =
+    sources.podGroups && groupKey && !pod.spec.nodeName
+      ? groupWait(groupKey, pod, sources.podGroups.lister, sources.pods.lister.list(), cache)
+      : undefined;
   return explain(simulated.pod, devices.profileFor(pod, profile), {
+    groupWait: waitsFor,
     cache,
     topology: new Topology(cache, {
       defaultSelectorListers: sources.defaultSelectorListers,

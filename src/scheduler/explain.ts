@@ -33,7 +33,7 @@ export interface ExplainedNode {
 export interface Explanation {
   pod: string;
   schedulerName: string;
-  /** Why a scheduling gate, or a PreEnqueue or PreFilter plugin, rules out all nodes at once. */
+  /** Why a scheduling gate, the pod's group, or a PreEnqueue or PreFilter plugin, rules out all nodes at once. */
   nowhere: string | undefined;
   /** The filter plugins, in execution order. */
   filters: string[];
@@ -47,6 +47,8 @@ export interface ExplainContext {
   cache: Cache;
   topology: Topology;
   volumes: Volumes;
+  /** What the pod's group waits for. */
+  groupWait?: string | undefined;
 }
 
 interface PluginScores {
@@ -133,7 +135,7 @@ function scoreByPlugin(
 export async function explain(
   pod: core.Pod,
   profile: Profile,
-  { cache, topology, volumes }: ExplainContext,
+  { cache, topology, volumes, groupWait }: ExplainContext,
 ): Promise<Explanation> {
   const { nodeName, ...spec } = pod.spec;
   const nodes = [...cache.nodes()].filter((nodeInfo) => nodeInfo.node);
@@ -169,7 +171,7 @@ export async function explain(
   const nowhere =
     nodeName && !hasNode
       ? `its nodeName is ${nodeName}, and there is no such node`
-      : (gateReason(info) ?? podVolumes?.preFilterReason ?? preFilterReason);
+      : (gateReason(info) ?? podVolumes?.preFilterReason ?? preFilterReason ?? groupWait);
   const feasible = nodes
     .filter((nodeInfo) => nowhere === undefined && rejectionsByNode.get(nodeInfo)!.length === 0)
     .sort((a, b) => a.row - b.row);

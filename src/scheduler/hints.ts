@@ -245,7 +245,9 @@ export function isPodWorthRequeuing(
   // Only a change on the pod's own node can make room for a resize.
   if (pod.spec.nodeName && isOnOtherNode(event, pod.spec.nodeName)) return false;
   if (event.resource === "*" || plugins.size === 0) return true;
-  const freed = "freed" in event && !pod.spec.nodeName ? event.freed : undefined;
+  // A member of a group can lack room although there was enough for it alone.
+  const isAlone = !pod.spec.nodeName && !pod.spec.schedulingGroup;
+  const freed = "freed" in event && isAlone ? event.freed : undefined;
   for (const name of plugins) {
     if (name === "NodeResourcesFit" && freed && !endsShortage(freed, usage)) continue;
     if (Object.hasOwn(queueingHints, name)) {

@@ -1,5 +1,6 @@
 // The informers that the scheduler uses.
 import type { FeatureGates } from "../api/features/gates.ts";
+import { hasPodGroups } from "../api/features/pod-groups.ts";
 import { volumeIndexes } from "../api/rules/volumes.ts";
 import { InformerFactory } from "../client/informer.ts";
 import {
@@ -12,6 +13,7 @@ import {
   persistentVolumeClaims,
   persistentVolumes,
   podDisruptionBudgets,
+  podGroups,
   pods,
   replicaSets,
   replicationControllers,
@@ -44,6 +46,8 @@ export class SchedulerInformers {
   readonly deviceClasses;
   readonly resourceSlices;
   readonly taintRules;
+  /** Undefined without the feature gate. It stays empty unless the API server serves PodGroups. */
+  readonly podGroups;
   /**
    * Informers for Services and workload controllers. Default topology spread constraints use the
    * selectors of these objects.
@@ -73,6 +77,9 @@ export class SchedulerInformers {
     this.resourceSlices = devices.for(resourceSlices);
     const taintRules = taintRulesIn(gates);
     this.taintRules = taintRules && devices.for(taintRules);
+    this.podGroups = hasPodGroups(gates)
+      ? informers.for(podGroups, { mayBeUnserved: true })
+      : undefined;
     this.#defaultSelectorInformers = {
       services: informers.for(services).addIndex(SELECTOR_INDEX, selectorIndexOf),
       replicationControllers: informers.for(replicationControllers),
@@ -150,5 +157,6 @@ export class SchedulerInformers {
         (informer) => informer.synced,
       ),
     );
+    if (this.podGroups) await Promise.race([this.podGroups.synced, this.podGroups.unserved]);
   }
 }

@@ -1,11 +1,12 @@
 // The scheduler's writes to pods, other than bindings.
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import type * as scheduling from "../api/gen/scheduling/v1beta1.ts";
 import { resizeEvaluatedCondition, resizeEvaluationOf } from "../api/rules/deferred-resize.ts";
 import { disruptionTarget } from "../api/rules/pods.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isConflict, isNotFound } from "../api/status.ts";
 import { type EventSink, referenceTo } from "../client/events.ts";
-import { pods } from "../client/resources.ts";
+import { podGroups, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock } from "../platform/time/clock.ts";
@@ -22,6 +23,15 @@ export interface PodWritesOptions {
 }
 
 /** No method throws. Failures are logged, and the pod's next attempt repeats the write. */
+/** A pod that preempts, alone or for its group. */
+export interface Preemptor {
+  /** Its key in `Preemptions`. */
+  key: string;
+  info: PodInfo;
+  node: string;
+  group?: scheduling.PodGroup;
+}
+
 export class PodWrites {
   readonly #options: PodWritesOptions;
 
@@ -94,11 +104,13 @@ export class PodWrites {
   }
 
   /** Returns whether the victim is terminating or deleted. */
-  async evict(victim: PodFootprint, preemptor: PodInfo, node: string): Promise<boolean> {
+  async evict(victim: PodFootprint, { info, node, group }: Preemptor): Promise<boolean> {
     const { metadata } = victim.pod;
     if (metadata.deletionTimestamp) return true;
     const { transport, clock, recorder } = this.#options;
-    const cause = `${preemptor.profile.schedulerName}: preempting to accommodate a higher priority pod`;
+    const type = group ? "podgroup" : "pod";
+    const related = group ? referenceTo(group, podGroups) : referenceTo(info.pod, podKind);
+    const cause = `${info.profile.schedulerName}: preempting to accommodate a higher priority ${type}`;
     const condition = disruptionTarget(victim.pod, "PreemptionByScheduler", cause, clock.now());
     // Without the condition, a Job's podFailurePolicy would count the victim as a failure.
     const status = { conditions: [condition] };
@@ -107,12 +119,12 @@ export class PodWrites {
       transport.delete(targetOf(victim), { preconditions: { uid: metadata.uid } }),
     );
     if (!done) return false;
-    recorder(preemptor).event(
+    recorder(info).event(
       referenceTo(victim.pod, podKind),
       "Normal",
       "Preempted",
-      `Preempted by pod ${preemptor.pod.metadata.uid} on node ${node}`,
-      { action: "Preempting", related: referenceTo(preemptor.pod, podKind) },
+      `Preempted by ${type} ${(group ?? info.pod).metadata.uid} on node ${node}`,
+      { action: "Preempting", related },
     );
     return true;
   }

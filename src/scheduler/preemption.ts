@@ -1,43 +1,29 @@
 // Selects a node and the lower-priority victims to evict so that a pending pod fits (upstream's
 // DefaultPreemption).
 import { VERDICT_MASK_SHIFT } from "../../wasm/scheduler/layout.ts";
-import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as policyV1 from "../api/gen/policy/v1.ts";
-import { labelMatcher } from "../api/rules/label-matcher.ts";
 import type { Cache } from "./cache.ts";
 import { conflictMask } from "./cycle.ts";
 import { fitErrorMessage, insufficientResources, REASON_NODE_PORTS } from "./diagnosis.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { isResize, type PodFootprint, type PodInfo } from "./pod-info.ts";
 import { MASK_PORTS } from "./verdicts.ts";
+import {
+  type Eviction,
+  isTerminatingByPreemption,
+  startOf,
+  type VictimsOf,
+  WithoutVictims,
+} from "./victims.ts";
 
-/** Returns the pods that would exceed a PodDisruptionBudget if all were preempted in this order. */
-function filterPodsWithPdbViolation(
-  pods: readonly PodFootprint[],
-  budgets: readonly policyV1.PodDisruptionBudget[],
-): Set<PodFootprint> {
-  const found = new Set<PodFootprint>();
-  const disruptionsAllowed = new Map(budgets.map((b) => [b, b.status?.disruptionsAllowed ?? 0]));
-  for (const info of pods) {
-    const { namespace, name = "", labels } = info.pod.metadata;
-    for (const [budget, allowed] of disruptionsAllowed) {
-      if (budget.metadata.namespace !== namespace || !labelMatcher(budget.spec.selector)(labels))
-        continue;
-      // This pod's eviction is already counted.
-      if (budget.status?.disruptedPods?.[name]) continue;
-      disruptionsAllowed.set(budget, allowed - 1);
-      if (allowed <= 0) found.add(info);
-    }
-  }
-  return found;
+export interface Candidate extends Eviction {
+  nodeInfo: NodeInfo;
 }
 
-export interface Candidate {
-  nodeInfo: NodeInfo;
-  /** The pods to preempt, the most important first. */
-  victims: PodFootprint[];
-  /** The number of victims whose eviction violates a PodDisruptionBudget. */
-  numPdbViolations: number;
+/** What decides which pods may be evicted, and in which order. */
+export interface VictimRules {
+  budgets: readonly policyV1.PodDisruptionBudget[];
+  victimsOf: VictimsOf;
 }
 
 /**
@@ -51,12 +37,9 @@ export function byImportance(a: PodFootprint, b: PodFootprint): number {
   if (a.priority !== b.priority) return b.priority - a.priority;
   return startOf(a).localeCompare(startOf(b));
 }
-/** A pod that has not started loses no work, so it counts as the youngest. */
-const startOf = ({ pod }: PodFootprint): string =>
-  pod.status?.startTime ?? `9999 ${pod.metadata.creationTimestamp}`;
 
 /** Whether the pod fits alongside the pods that the cache currently has on the node. */
-function fits(
+export function fits(
   info: PodInfo,
   nodeInfo: NodeInfo,
   cache: Cache,
@@ -95,38 +78,17 @@ function selectVictimsOnNode(
   info: PodInfo,
   nodeInfo: NodeInfo,
   cache: Cache,
-  budgets: readonly policyV1.PodDisruptionBudget[],
+  { budgets, victimsOf }: VictimRules,
   otherFilters: OtherFilters,
 ): Candidate | string[] {
-  const potentialVictims = [...nodeInfo.pods.values()]
-    .filter((p) => p.priority < info.priority)
-    .sort(byImportance);
+  const pods = Array.from(nodeInfo.pods.values(), (other) => ({ info: other, nodeInfo }));
+  const potentialVictims = victimsOf(pods).filter(({ priority }) => priority < info.priority);
   if (potentialVictims.length === 0)
     return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
-  const removed = new Set<PodFootprint>();
-  const removePod = (pod: PodFootprint) => {
-    cache.simulatePod(pod, nodeInfo, -1);
-    removed.add(pod);
-  };
-  const addPod = (pod: PodFootprint) => {
-    cache.simulatePod(pod, nodeInfo, 1);
-    removed.delete(pod);
-  };
-  try {
-    for (const pod of potentialVictims) removePod(pod);
-    if (!fits(info, nodeInfo, cache, otherFilters))
-      return filterReasons(info, nodeInfo, cache, otherFilters);
-    const violating = filterPodsWithPdbViolation(potentialVictims, budgets);
-    // Reprieve as many pods as possible, starting with those that a PDB protects.
-    for (const pod of [...violating, ...potentialVictims.filter((p) => !violating.has(p))]) {
-      addPod(pod);
-      if (!fits(info, nodeInfo, cache, otherFilters)) removePod(pod);
-    }
-    const victims = potentialVictims.filter((p) => removed.has(p));
-    return { nodeInfo, victims, numPdbViolations: victims.filter((p) => violating.has(p)).length };
-  } finally {
-    for (const pod of [...removed]) addPod(pod);
-  }
+  using without = new WithoutVictims(cache, potentialVictims);
+  const hasRoom = (): boolean => fits(info, nodeInfo, cache, otherFilters);
+  if (!hasRoom()) return filterReasons(info, nodeInfo, cache, otherFilters);
+  return { nodeInfo, ...without.reprieve(budgets, hasRoom) };
 }
 
 const highestPriority = (c: Candidate) => c.victims[0]?.priority ?? Number.NEGATIVE_INFINITY;
@@ -145,13 +107,6 @@ function isBetterCandidate(a: Candidate, b: Candidate): boolean {
   if (a.victims.length !== b.victims.length) return a.victims.length < b.victims.length;
   return earliestStart(a) > earliestStart(b);
 }
-
-const isTerminatingByPreemption = ({ metadata, status }: coreV1.Pod) =>
-  !!metadata.deletionTimestamp &&
-  !!status?.conditions?.some(
-    (c) =>
-      c.type === "DisruptionTarget" && c.status === "True" && c.reason === "PreemptionByScheduler",
-  );
 
 export const hasPotentialVictims = (info: PodInfo, nodes: readonly NodeInfo[]): boolean =>
   info.pod.spec.preemptionPolicy !== "Never" &&
@@ -183,7 +138,7 @@ export function findCandidates(
   info: PodInfo,
   nodes: readonly NodeInfo[],
   cache: Cache,
-  budgets: readonly policyV1.PodDisruptionBudget[],
+  rules: VictimRules,
   otherFilters: OtherFilters,
   random: () => number,
 ): Candidate[] | string {
@@ -198,7 +153,7 @@ export function findCandidates(
       info,
       nodes[(from + i) % nodes.length]!,
       cache,
-      budgets,
+      rules,
       otherFilters,
     );
     if (Array.isArray(candidate))
@@ -220,14 +175,20 @@ export const pickOneNodeForPreemption = (candidates: readonly Candidate[]): Cand
 
 /** Tracks preemptions until the cache shows all their victims as terminating. */
 export class Preemptions {
-  readonly #byPod = new Map<string, Candidate>();
+  readonly #cache: Cache;
+  /** The victims, by the key of the pod or group that preempts them. */
+  readonly #victims = new Map<string, readonly PodFootprint[]>();
 
-  begin(info: PodInfo, candidate: Candidate): void {
-    this.#byPod.set(info.key, candidate);
+  constructor(cache: Cache) {
+    this.#cache = cache;
+  }
+
+  begin(key: string, victims: readonly PodFootprint[]): void {
+    this.#victims.set(key, victims);
   }
 
   end(key: string): void {
-    this.#byPod.delete(key);
+    this.#victims.delete(key);
   }
 
   /**
@@ -235,9 +196,8 @@ export class Preemptions {
    * additional victims.
    */
   isInProgress(key: string): boolean {
-    const candidate = this.#byPod.get(key);
-    const hasRunningVictim = candidate?.victims.some((v) => {
-      const present = candidate.nodeInfo.pods.get(v.key)?.pod.metadata;
+    const hasRunningVictim = this.#victims.get(key)?.some((v) => {
+      const present = this.#cache.placement(v.key)?.info.pod.metadata;
       return present && present.uid === v.pod.metadata.uid && !present.deletionTimestamp;
     });
     if (!hasRunningVictim) this.end(key);

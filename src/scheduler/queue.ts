@@ -200,7 +200,12 @@ export class SchedulingQueue {
       queued = early;
       this.#count("active", "PopFromBackoffQ");
     }
-    if (!queued) return undefined;
+    return queued && this.take(queued.key, now);
+  }
+
+  /** Pops a pod out of turn, from any queue. */
+  take(key: string, now: number): QueuedPodInfo {
+    const queued = this.#pods.get(key)!;
     this.#removeFromCurrentQueue(queued);
     queued.queueName = "in flight";
     this.#inFlight.add(queued);
@@ -217,6 +222,21 @@ export class SchedulingQueue {
    */
   #goesBefore(early: QueuedPodInfo, active: QueuedPodInfo): boolean {
     return early.poppedAt <= active.enqueuedAt && this.#outranks(early, active);
+  }
+
+  /** Puts a popped pod among the gated ones, without an attempt. It waits for its group. */
+  hold(key: string, now: number): void {
+    const queued = this.#pods.get(key)!;
+    queued.attempts--;
+    this.#move(queued, "gated", now, POD_ADD);
+  }
+
+  /** Makes a pod ready, whatever it waits for. Returns false if it is not waiting. */
+  activate(key: string, now: number): boolean {
+    const queued = this.#pods.get(key);
+    if (!queued || queued.queueName === "in flight") return false;
+    if (queued.queueName !== "active") this.#move(queued, "active", now, "ForceActivate");
+    return true;
   }
 
   /** Call this when a popped pod is bound. */

@@ -12,8 +12,8 @@ import type { Metrics } from "./metrics.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { Nominator } from "./nominator.ts";
 import { newAttempt, type PluginRunner } from "./plugin-runner.ts";
-import type { PodInfo } from "./pod-info.ts";
-import { type PodWrites, podKind } from "./pod-writes.ts";
+import type { PodFootprint, PodInfo } from "./pod-info.ts";
+import { type PodWrites, type Preemptor, podKind } from "./pod-writes.ts";
 import { type Candidate, type Preemptions, pickOneNodeForPreemption } from "./preemption.ts";
 import type { QueuedPodInfo, SchedulingQueue } from "./queue.ts";
 import type { SchedulingFailure } from "./schedule-one.ts";
@@ -103,6 +103,7 @@ export class ResultHandler {
     let nominated: string | null | undefined;
     let freed = false;
     if (candidate) nominated = candidate.nodeInfo.name;
+    else if (failure.groupNode) nominated = failure.groupNode;
     else if (!failure.keepsNomination) {
       freed = this.#options.nominator.remove(info.key);
       if (freed || info.pod.status?.nominatedNodeName) nominated = null;
@@ -176,17 +177,23 @@ export class ResultHandler {
     wake();
   }
 
-  #evict(info: PodInfo, candidate: Candidate): void {
-    const { name } = candidate.nodeInfo;
-    this.#options.preemptions.begin(info, candidate);
-    for (const victim of candidate.victims)
+  /** A failed eviction ends the preemption, and retries the preemptor. */
+  evictAll(preemptor: Preemptor, victims: readonly PodFootprint[]): void {
+    const { preemptions, podWrites } = this.#options;
+    preemptions.begin(preemptor.key, victims);
+    for (const victim of victims)
       this.trackWrite(
-        this.#options.podWrites.evict(victim, info, name).then((gone) => {
+        podWrites.evict(victim, preemptor).then((gone) => {
           if (gone) return;
-          this.#options.preemptions.end(info.key);
-          this.#retry(info);
+          preemptions.end(preemptor.key);
+          this.#retry(preemptor.info);
         }),
       );
+  }
+
+  #evict(info: PodInfo, candidate: Candidate): void {
+    const { name } = candidate.nodeInfo;
+    this.evictAll({ key: info.key, info, node: name }, candidate.victims);
     // Nominated pods of lower priority may no longer fit.
     for (const other of this.#options.nominator.lowerPriorityNominatedPods(info, name)) {
       this.#options.nominator.remove(other.key);

@@ -6,7 +6,7 @@ import type { Cache } from "./cache.ts";
 import type { Cycle, PluginResults } from "./cycle.ts";
 import { diagnoseResize, withKubeletNodeView } from "./deferred-resize.ts";
 import { DYNAMIC_RESOURCES_PLUGIN } from "./devices/profile.ts";
-import { type Diagnosis, diagnose } from "./diagnosis.ts";
+import { type Diagnosis, diagnose, type Rejection } from "./diagnosis.ts";
 import { reviseCandidates } from "./extender-preemption.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import { PREEMPTION } from "./hints.ts";
@@ -24,9 +24,11 @@ import {
   findCandidates,
   hasPotentialVictims,
   ineligibleToPreempt,
+  type OtherFilters,
   type Preemptions,
 } from "./preemption.ts";
 import { type Topology, topologyRejection } from "./topology.ts";
+import type { VictimsOf } from "./victims.ts";
 import type { Volumes } from "./volumes.ts";
 
 /** The state and results of a pod's framework plugins and extenders. */
@@ -44,6 +46,13 @@ export interface SchedulingFailure extends Diagnosis {
   preemptionInProgress?: boolean;
   /** Whether DefaultPreemption ran, with or without a result. */
   triedPreemption?: boolean;
+  /** The node for which the pod's group has preempted. */
+  groupNode?: string | undefined;
+}
+
+export interface CycleOptions {
+  /** False for a member of a group, which preempts as a whole. */
+  mayPreempt?: boolean;
 }
 
 export interface AlgorithmOptions {
@@ -55,6 +64,7 @@ export interface AlgorithmOptions {
   nominator: Nominator;
   preemptions: Preemptions;
   budgets: Lister<policyV1.PodDisruptionBudget>;
+  victimsOf: VictimsOf;
   random: () => number;
 }
 
@@ -65,22 +75,28 @@ export class SchedulingAlgorithm {
     this.#options = options;
   }
 
+  needsPlugins(info: PodInfo): boolean {
+    return this.#options.pluginRunner.appliesTo(info);
+  }
+
   /**
    * Runs the framework plugins and extenders. Throws `PluginRejectedError` if a PreFilter plugin
    * rejects the pod.
    */
-  async runPlugins(info: PodInfo, attempt: Attempt): Promise<PluginEvaluation> {
+  async runPlugins(
+    info: PodInfo,
+    attempt: Attempt,
+    { mayPreempt = true }: CycleOptions = {},
+  ): Promise<PluginEvaluation> {
     const { cache, cycle, pluginRunner } = this.#options;
     for (const { name, plugin } of info.profile.plugins.preFilter) {
       const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () =>
         plugin.preFilter!(attempt),
       );
       if (reason === undefined) continue;
-      const { postFilterMessage: preemptionMessage } = this.#preempt(
-        info,
-        { nodeCount: cache.size, preemptionCandidates: [] },
-        () => undefined,
-      );
+      const nowhere = { nodeCount: cache.size, preemptionCandidates: [] };
+      const preemptionMessage =
+        mayPreempt && this.#preempt(info, nowhere, () => undefined).postFilterMessage;
       throw new PluginRejectedError(
         name,
         `0/${cache.size} nodes are available: ${reason}.${preemptionMessage ? ` ${withDraMessage(info, preemptionMessage)}` : ""}`,
@@ -88,6 +104,20 @@ export class SchedulingAlgorithm {
     }
     this.findNode(info);
     return pluginRunner.evaluate(info, attempt, cycle.feasible(), this.#nominatedNode(info));
+  }
+
+  /** Asks the filter plugins about every node as it is now, without yielding. */
+  filterAgain(info: PodInfo, { attempt }: PluginRun): PluginRun {
+    const { cache } = this.#options;
+    const feasible = new Uint8Array(cache.columns.rows);
+    const rejected = new Map<NodeInfo, Rejection>();
+    for (const nodeInfo of cache.nodes()) {
+      const rejection = nodeInfo.node && runFilterPlugins(info, attempt, nodeInfo);
+      if (rejection) rejected.set(nodeInfo, rejection);
+      else feasible[nodeInfo.row] = 1;
+    }
+    const results = { feasible, scores: new Int32Array(cache.columns.rows) };
+    return { attempt, evaluation: { results, rejected } };
   }
 
   /**
@@ -131,34 +161,47 @@ export class SchedulingAlgorithm {
     outcome.keepsNomination = true;
   }
 
+  #filtersOf(info: PodInfo) {
+    const { topology, volumes } = this.#options;
+    const { pod, profile, hasPvcs } = info;
+    return {
+      topology: topology.rules(info),
+      volumes: hasPvcs ? volumes.podVolumes(pod, profile.enabledPlugins.filter) : undefined,
+      limits: hasPvcs ? volumes.volumeLimitFilter(pod, profile) : undefined,
+    };
+  }
+
+  /** The pod's filters that follow the pods which preemption adds to the cache and removes. */
+  otherFilters(
+    info: PodInfo,
+    run: PluginRun | undefined,
+    { topology, volumes, limits } = this.#filtersOf(info),
+  ): OtherFilters {
+    return (node) =>
+      limits?.(node) ??
+      volumes?.rejection(node.node!) ??
+      topologyRejection(topology, node)?.reason ??
+      (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
+  }
+
   /** Returns the best node, or why there is none. */
-  schedulePod(info: PodInfo, run?: PluginRun): NodeInfo | SchedulingFailure {
+  schedulePod(
+    info: PodInfo,
+    run?: PluginRun,
+    { mayPreempt = true }: CycleOptions = {},
+  ): NodeInfo | SchedulingFailure {
     return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => {
       const nodeInfo = this.#selectNode(info, run?.evaluation.results);
       if (nodeInfo) return nodeInfo;
-      const topology = this.#options.topology.rules(info);
-      const volumes = info.hasPvcs
-        ? this.#options.volumes.podVolumes(info.pod, info.profile.enabledPlugins.filter)
-        : undefined;
+      const filters = this.#filtersOf(info);
       const pluginRejections = run?.evaluation.rejected;
-      const limits = info.hasPvcs
-        ? this.#options.volumes.volumeLimitFilter(info.pod, info.profile)
-        : undefined;
-      const diagnosis = diagnose(info, this.#options.cache, {
-        volumes,
-        limits,
-        topology,
-        pluginRejections,
-      });
+      const diagnosis = diagnose(info, this.#options.cache, { ...filters, pluginRejections });
+      if (!mayPreempt) return diagnosis;
       // After a PreFilter failure, upstream's DynamicResources has no cycle state, and fails
       // PostFilter with this error.
       if (diagnosis.failedPreFilter && hasDraPostFilter(info))
         return { ...diagnosis, postFilterMessage: "not found", keepsNomination: true };
-      const otherFilters = (node: NodeInfo) =>
-        limits?.(node) ??
-        volumes?.rejection(node.node!) ??
-        topologyRejection(topology, node)?.reason ??
-        (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
+      const otherFilters = this.otherFilters(info, run, filters);
       const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, otherFilters) };
       if (hasPotentialVictims(info, diagnosis.preemptionCandidates))
         outcome.unschedulablePlugins = new Set([...diagnosis.unschedulablePlugins, PREEMPTION]);
@@ -234,7 +277,7 @@ export class SchedulingAlgorithm {
       info,
       preemptionCandidates,
       this.#options.cache,
-      this.#options.budgets.list(),
+      { budgets: this.#options.budgets.list(), victimsOf: this.#options.victimsOf },
       otherFilters,
       this.#options.random,
     );

@@ -23,6 +23,9 @@ import { EventHandlers } from "./event-handlers.ts";
 import { Extender } from "./extenders/extender.ts";
 import type { PluginFactory } from "./framework/plugin.ts";
 import { type Profile, profilesOf } from "./framework/profile.ts";
+import { GroupMembers } from "./group-members.ts";
+import { GroupScheduler } from "./group-scheduler.ts";
+import { GroupStatusWriter } from "./group-status.ts";
 import type { ClusterEvent } from "./hints.ts";
 import { SchedulerInformers } from "./informers.ts";
 import { Metrics } from "./metrics.ts";
@@ -37,6 +40,7 @@ import { ResultHandler } from "./result-handler.ts";
 import { SchedulingAlgorithm, type SchedulingFailure } from "./schedule-one.ts";
 import { schedulerOptions } from "./settings.ts";
 import { Topology } from "./topology.ts";
+import { singleVictim, type VictimsOf } from "./victims.ts";
 import { VolumeBinding } from "./volume-binding.ts";
 import { Volumes } from "./volumes.ts";
 
@@ -97,8 +101,10 @@ export class Scheduler implements Component {
   readonly #pluginRunner: PluginRunner;
   readonly #algorithm: SchedulingAlgorithm;
   readonly #nominator = new Nominator();
-  readonly #preemptions = new Preemptions();
+  readonly #preemptions = new Preemptions(this.#cache);
   readonly #results: ResultHandler;
+  /** Undefined without the feature gate GenericWorkload. */
+  readonly #groups: GroupScheduler | undefined;
   readonly #stopController = new AbortController();
   readonly #sources: SchedulerInformers;
   readonly #volumes: Volumes;
@@ -188,6 +194,9 @@ export class Scheduler implements Component {
     });
     this.#cycle = new Cycle(this.#cache, random, this.#volumes, topology);
     this.#pluginRunner = new PluginRunner(this.#cache, extenders);
+    const { podGroups, podDisruptionBudgets } = this.#sources;
+    const members = podGroups && new GroupMembers(podGroups.lister, this.#cache);
+    const victimsOf: VictimsOf = members?.victimsOf ?? ((placed) => placed.map(singleVictim));
     this.#algorithm = new SchedulingAlgorithm({
       cache: this.#cache,
       cycle: this.#cycle,
@@ -196,7 +205,8 @@ export class Scheduler implements Component {
       pluginRunner: this.#pluginRunner,
       nominator: this.#nominator,
       preemptions: this.#preemptions,
-      budgets: this.#sources.podDisruptionBudgets.lister,
+      budgets: podDisruptionBudgets.lister,
+      victimsOf,
       random,
     });
     const { recorder } = options;
@@ -235,6 +245,29 @@ export class Scheduler implements Component {
       emitClusterEvent: (event) => this.#onClusterEvent(event),
       wake: () => this.#wake(),
     });
+    this.#groups =
+      members &&
+      new GroupScheduler({
+        members,
+        victimsOf,
+        topology,
+        cache: this.#cache,
+        cycle: this.#cycle,
+        algorithm: this.#algorithm,
+        nominator: this.#nominator,
+        volumes: this.#volumes,
+        queue: this.#queue,
+        preemptions: this.#preemptions,
+        results: this.#results,
+        statuses: new GroupStatusWriter({
+          ...common,
+          transport,
+          signal: this.#stopController.signal,
+        }),
+        budgets: () => podDisruptionBudgets.lister.list(),
+        clock: this.#clock,
+        wake: () => this.#wake(),
+      });
   }
 
   async start(): Promise<void> {
@@ -251,6 +284,9 @@ export class Scheduler implements Component {
       emitClusterEvent: (event) => this.#onClusterEvent(event),
       wake: () => this.#wake(),
     });
+    const { pods: podInformer, podGroups } = this.#sources;
+    if (podGroups)
+      this.#removeHandlers.push(...this.#groups!.addEventHandlers(podInformer, podGroups));
     this.#removeHandlers.push(...handlers.addAllEventHandlers(this.#sources));
     this.#removeHandlers.push(...this.#volumeBinding.addEventHandlers());
     if (this.#ownsInformers) this.#informers.start();
@@ -325,10 +361,12 @@ export class Scheduler implements Component {
     while (batch.length < limit) {
       const queued = this.#queue.pop(now);
       if (!queued) break;
-      // Nominations, resizes and framework plugins must be evaluated for each pod separately.
+      // Nominations, resizes and framework plugins must be evaluated for each pod separately, and
+      // a group makes its own batches.
       const cannotBatch =
         this.#nominator.size > 0 ||
         isResize(queued.info) ||
+        this.#isInGroup(queued.info) ||
         this.#pluginRunner.appliesTo(queued.info);
       const key = cannotBatch ? undefined : this.#cycle.batchKey(queued.info, batchKey);
       if (batch.length > 0 && (key === undefined || key !== batchKey)) return [batch, [queued]];
@@ -352,10 +390,33 @@ export class Scheduler implements Component {
       );
   }
 
+  #isInGroup({ pod }: PodInfo): boolean {
+    return this.#groups !== undefined && pod.spec.schedulingGroup !== undefined;
+  }
+
+  /** Runs a cycle that may yield. No other begins before its end. */
+  async #exclusively(cycle: () => Promise<void>): Promise<void> {
+    this.#awaitingPlugins = true;
+    try {
+      await cycle();
+    } finally {
+      this.#awaitingPlugins = false;
+      // Plugins that resolve immediately would otherwise starve the event loop until the queue is
+      // empty.
+      this.#scheduled = true;
+      onNextTurn(() => this.#run());
+    }
+  }
+
   #scheduleBatch(batch: QueuedPodInfo[]): void {
-    if (isResize(batch[0]!.info)) return this.#scheduleResize(batch[0]!);
-    if (this.#pluginRunner.appliesTo(batch[0]!.info))
-      return this.#results.trackWrite(this.#scheduleOne(batch[0]!));
+    const first = batch[0]!;
+    if (isResize(first.info)) return this.#scheduleResize(first);
+    if (this.#isInGroup(first.info)) {
+      const cycle = this.#groups!.cycleOf(first);
+      return cycle && this.#results.trackWrite(this.#exclusively(cycle));
+    }
+    if (this.#pluginRunner.appliesTo(first.info))
+      return this.#results.trackWrite(this.#exclusively(() => this.#scheduleOne(first)));
     const startedAt = performance.now();
     const selectedNodes =
       batch.length > 1
@@ -414,7 +475,6 @@ export class Scheduler implements Component {
     const attempt = newAttempt(info);
     // While the plugins run, the pod may be deleted, recreated or bound by another scheduler.
     const isObsolete = () => this.#queue.get(info.key) !== queued || this.#stopped;
-    this.#awaitingPlugins = true;
     try {
       const evaluation = await this.#algorithm.runPlugins(info, attempt);
       if (isObsolete()) return;
@@ -436,12 +496,6 @@ export class Scheduler implements Component {
           startedAt,
           error instanceof Error ? error.message : String(error),
         );
-    } finally {
-      this.#awaitingPlugins = false;
-      // Plugins that resolve immediately would otherwise starve the event loop until the queue is
-      // empty.
-      this.#scheduled = true;
-      onNextTurn(() => this.#run());
     }
   }
 }

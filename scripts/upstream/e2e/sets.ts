@@ -46,6 +46,14 @@ export const sets: Readonly<Record<string, SpecSet>> = {
     description: "the HorizontalPodAutoscaler",
     labels: `Feature: consistsOf HPA && ${SAFE}`,
   },
+  "pod-groups": {
+    description: "Workloads, gangs and their preemption",
+    labels: "FeatureGate: consistsOf GenericWorkload",
+    upFlags: [
+      "--feature-gates=GenericWorkload=true",
+      "--apiserver-arg=runtime-config=scheduling.k8s.io/v1beta1=true",
+    ],
+  },
   serial: {
     description: "the specs that must run alone, apart from conformance",
     labels: `Feature: isEmpty && Serial && !Conformance && !Slow && ${SAFE}`,

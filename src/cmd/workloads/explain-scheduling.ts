@@ -117,6 +117,8 @@ async function explainHere(
   return explainPod(admitted, {
     ...options,
     kubernetesVersion: nearestVersion(gitVersion),
+    // Only an API server with the gate keeps the field.
+    featureGates: admitted.spec.schedulingGroup ? { GenericWorkload: true } : {},
     transport: api,
   });
 }

@@ -24,10 +24,10 @@ test("a gate that the component never reads causes a warning, unless it is set t
   // The gate's fields are stored, but no component acts on them.
   expect(
     await gateWarnings(["apiserver"], {
-      kubernetesVersion: BASELINE_VERSION,
-      featureGates: { GenericWorkload: true },
+      kubernetesVersion: "1.37",
+      featureGates: { GenericWorkload: true, TopologyAwareWorkloadScheduling: true },
     }),
-  ).toEqual([ignored("GenericWorkload")]);
+  ).toEqual([ignored("TopologyAwareWorkloadScheduling")]);
   expect(
     await gateWarnings(["kubelet"], { kubernetesVersion: BASELINE_VERSION, featureGates: given }),
   ).toEqual([ignored("ImageVolume"), ignored("ContainerCheckpoint")]);
@@ -42,6 +42,19 @@ test("a gate whose restriction is not enforced is refused by the components that
     "VolumeBindMountOptions=true is not supported: a volume mount's options, such as noexec, are not applied",
   );
   expect(await gateWarnings(["scheduler"], features)).toHaveLength(1);
+});
+
+test("the scheduler refuses a gate that would place pods in a way that it lacks", async () => {
+  const check = (kubernetesVersion: "1.35" | "1.37", more: object = {}) =>
+    gateWarnings(["scheduler"], {
+      kubernetesVersion,
+      featureGates: { GenericWorkload: true, ...more },
+    });
+  expect(await check("1.37")).toEqual([]);
+  await expect(check("1.35")).rejects.toThrow("PodGroups need Kubernetes 1.37");
+  await expect(check("1.37", { TopologyAwareWorkloadScheduling: true })).rejects.toThrow(
+    "TopologyAwareWorkloadScheduling=true is not supported",
+  );
 });
 
 test("AllAlpha is refused until each restriction that is not enforced is turned off", async () => {

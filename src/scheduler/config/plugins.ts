@@ -1,5 +1,7 @@
 // The built-in plugins, and the merging of a profile's plugin sets with the defaults.
+
 import type { FeatureGates } from "../../api/features/gates.ts";
+import { hasPodGroups } from "../../api/features/pod-groups.ts";
 import type { ExtensionPoint, PluginRef, PluginSet, PluginSets } from "./types.ts";
 
 interface BuiltIn {
@@ -36,12 +38,18 @@ const builtInPlugins: Readonly<Record<string, BuiltIn>> = {
   ImageLocality: { points: ["score"] },
   DefaultBinder: { points: ["bind"] },
   NodeDeclaredFeatures: { points: filters },
+  GangScheduling: { points: ["preEnqueue", "permit"] },
 };
 
-const { DeferredPodScheduling: _, ...withoutResizes } = builtInPlugins;
-
-export const builtInPluginsFor = (gates: FeatureGates): Readonly<Record<string, BuiltIn>> =>
-  gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? builtInPlugins : withoutResizes;
+export function builtInPluginsFor(gates: FeatureGates): Readonly<Record<string, BuiltIn>> {
+  const exists: Readonly<Record<string, boolean>> = {
+    DeferredPodScheduling: gates.enabled("InPlacePodVerticalScalingSchedulerPreemption"),
+    GangScheduling: hasPodGroups(gates),
+  };
+  return Object.fromEntries(
+    Object.entries(builtInPlugins).filter(([name]) => exists[name] ?? true),
+  );
+}
 
 export const isBuiltIn = (name: string, point: ExtensionPoint, gates: FeatureGates): boolean =>
   builtInPluginsFor(gates)[name]?.points.includes(point) ?? false;

@@ -1,0 +1,96 @@
+// Which pods each PodGroup has, and whether it can be scheduled at all.
+import type * as core from "../api/gen/core/v1.ts";
+import type * as scheduling from "../api/gen/scheduling/v1beta1.ts";
+import { groupKeyOf, minCountOf } from "../api/rules/pod-groups.ts";
+import { isTerminal } from "../api/rules/pods.ts";
+import type { Lister } from "../client/store.ts";
+import type { Cache, PlacedPod } from "./cache.ts";
+import { podKey } from "./pod-info.ts";
+import { singleVictim, type Victim } from "./victims.ts";
+
+export class GroupMembers {
+  readonly #groups: Pick<Lister<scheduling.PodGroup>, "get">;
+  readonly #cache: Cache;
+  /** The keys of the pods that have not finished, by the key of their group. */
+  readonly #members = new Map<string, Set<string>>();
+
+  constructor(groups: Pick<Lister<scheduling.PodGroup>, "get">, cache: Cache) {
+    this.#groups = groups;
+    this.#cache = cache;
+  }
+
+  setPod(pod: core.Pod): void {
+    const key = groupKeyOf(pod);
+    if (key === undefined) return;
+    if (isTerminal(pod)) this.removePod(pod);
+    else this.#members.getOrInsertComputed(key, () => new Set()).add(podKey(pod));
+  }
+
+  removePod(pod: core.Pod): void {
+    const key = groupKeyOf(pod) ?? "";
+    const members = this.#members.get(key);
+    members?.delete(podKey(pod));
+    if (members?.size === 0) this.#members.delete(key);
+  }
+
+  group(key: string): scheduling.PodGroup | undefined {
+    return this.#groups.get(key);
+  }
+
+  podKeys(key: string): ReadonlySet<string> {
+    return this.#members.get(key) ?? new Set();
+  }
+
+  /** The members that are bound, or being bound. */
+  placed(key: string): PlacedPod[] {
+    return [...this.podKeys(key)].flatMap((pod) => this.#cache.placement(pod) ?? []);
+  }
+
+  /** What must appear before the group is tried, if anything. */
+  missing(key: string): string | undefined {
+    const group = this.group(key);
+    if (!group) return `the PodGroup ${key} does not exist`;
+    const { size } = this.podKeys(key);
+    const wanted = minCountOf(group);
+    return size < wanted
+      ? `the PodGroup ${key} has ${size} of the ${wanted} pods that it needs`
+      : undefined;
+  }
+
+  /** A member has its group's priority, and may take the other members with it. */
+  readonly victimsOf = (pods: readonly PlacedPod[]): Victim[] => {
+    const whole = new Set<string>();
+    return pods.flatMap((placed) => {
+      const key = groupKeyOf(placed.info.pod);
+      const group = key && this.group(key);
+      if (!group) return { ...singleVictim(placed), isInGroup: key !== undefined };
+      const { priority = 0, disruptionMode } = group.spec;
+      if (!disruptionMode?.all) return { pods: [placed], priority, isInGroup: true };
+      // A pod that is only nominated has no place in the cache, and a higher priority anyway.
+      if (whole.has(key) || !this.#cache.placement(placed.info.key)) return [];
+      whole.add(key);
+      return { pods: this.placed(key), priority, isInGroup: true };
+    });
+  };
+}
+
+/** Upstream's error for members that disagree with each other or with their group. */
+export function inconsistency(
+  group: scheduling.PodGroup,
+  pods: readonly core.Pod[],
+): string | undefined {
+  const policyOf = ({ spec }: core.Pod): string => spec.preemptionPolicy ?? "PreemptLowerPriority";
+  const first = pods[0]!;
+  const same = "all pods in a single pod group should have the same";
+  const { priority: wanted = 0 } = group.spec;
+  for (const pod of pods) {
+    const { schedulerName, priority = 0 } = pod.spec;
+    if (schedulerName !== first.spec.schedulerName)
+      return `${same} .spec.schedulerName set, got: "${schedulerName}" and "${first.spec.schedulerName}"`;
+    if (priority !== wanted)
+      return `${same} priority as the pod group's priority, got ${priority} and ${wanted}`;
+    if (policyOf(pod) !== policyOf(first))
+      return `${same} preemption policy, got ${policyOf(pod)} and ${policyOf(first)}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,118 @@
+// Finds the victims in the whole cluster without which a group fits (upstream's PodGroupEvaluator).
+import type * as policyV1 from "../api/gen/policy/v1.ts";
+import { type Member, type Quorum, Trial, type TrialContext } from "./group-trial.ts";
+import type { NodeInfo } from "./node-info.ts";
+import type { PodFootprint } from "./pod-info.ts";
+import { fits, type OtherFilters } from "./preemption.ts";
+import type { Topology } from "./topology.ts";
+import {
+  isTerminatingByPreemption,
+  type Victim,
+  type VictimsOf,
+  WithoutVictims,
+} from "./victims.ts";
+
+export interface PreemptionContext extends TrialContext {
+  topology: Topology;
+  victimsOf: VictimsOf;
+  budgets: () => readonly policyV1.PodDisruptionBudget[];
+}
+
+export interface GroupPreemption {
+  /** Upstream's words for the result. */
+  message: string;
+  /** The node of each member that will fit once the victims have gone. Absent if preemption is no help. */
+  nominations?: ReadonlyMap<Member, string>;
+  victims?: readonly PodFootprint[];
+}
+
+interface Assignment {
+  member: Member;
+  node: NodeInfo;
+  filters: OtherFilters;
+}
+
+/** Returns a test of whether the members still fit on their nodes, now that a victim is back. */
+function assignmentTest(
+  { cache, algorithm, nominator, topology }: PreemptionContext,
+  placed: ReadonlyMap<Member, NodeInfo>,
+): (victim: Victim) => boolean {
+  const all = Array.from(
+    placed,
+    ([member, node]): Assignment => ({
+      member,
+      node,
+      filters: algorithm.otherFilters(member.info, member.run),
+    }),
+  );
+  const byNode = Map.groupBy(all, ({ node }) => node);
+  // Only affinity and spreading let a pod on one node decide about another node.
+  const looksFurther = all.some(({ member }) => topology.rules(member.info, false) !== undefined);
+  const allFit = (assignments: readonly Assignment[]): boolean => {
+    const added: Assignment[] = [];
+    for (const each of assignments) {
+      if (!fits(each.member.info, each.node, cache, each.filters)) break;
+      cache.simulatePod(each.member.info, each.node, 1);
+      added.push(each);
+    }
+    for (const { member, node } of added) cache.simulatePod(member.info, node, -1);
+    return added.length === assignments.length;
+  };
+  return ({ pods }) => {
+    const nodes = new Set(pods.map(({ nodeInfo }) => nodeInfo));
+    const isLocal = !looksFurther && pods.every(({ info }) => !info.affinityTerms);
+    const affected = isLocal ? [...nodes].flatMap((node) => byNode.get(node) ?? []) : all;
+    return (
+      affected.length === 0 ||
+      nominator.withNominatedPods(affected[0]!.member.info, cache, () => allFit(affected))
+    );
+  };
+}
+
+export function preemptForGroup(
+  context: PreemptionContext,
+  members: readonly Member[],
+  quorum: Quorum,
+): GroupPreemption {
+  const { cache, algorithm, victimsOf, budgets } = context;
+  const { priority, pod } = members[0]!.info;
+  if (pod.spec.preemptionPolicy === "Never")
+    return { message: "not eligible due to preemptionPolicy=Never." };
+
+  const nominations = new Map(
+    members.flatMap((member) =>
+      member.nominatedNode ? [[member, member.nominatedNode] as const] : [],
+    ),
+  );
+  const isLeaving = (other: PodFootprint): boolean =>
+    other.priority < priority && isTerminatingByPreemption(other.pod);
+  if (
+    new Set(nominations.values())
+      .values()
+      .some((name) => cache.node(name)?.pods.values().some(isLeaving))
+  )
+    return { message: "ongoing preemption on nominated nodes", nominations };
+
+  const everyPod = [...cache.nodes()].flatMap((nodeInfo) =>
+    Array.from(nodeInfo.pods.values(), (info) => ({ info, nodeInfo })),
+  );
+  const potential = victimsOf(everyPod).filter((victim) => victim.priority < priority);
+  if (potential.length === 0)
+    return { message: "No preemption victims found for incoming preemptor" };
+
+  using without = new WithoutVictims(cache, potential);
+  using trial = new Trial(context, members, quorum);
+  for (let member = trial.next; member; member = trial.next) {
+    member.run &&= algorithm.filterAgain(member.info, member.run);
+    if (member.run || !algorithm.needsPlugins(member.info)) trial.advance();
+    else trial.reject("", "a plugin has rejected the pod");
+  }
+  if (trial.refusal) return { message: trial.refusal };
+  trial[Symbol.dispose]();
+  const { victims } = without.reprieve(budgets(), assignmentTest(context, trial.placed));
+  return {
+    message: `found a placement for podgroup, preempting ${victims.length} victims`,
+    nominations: new Map(Array.from(trial.placed, ([member, node]) => [member, node.name])),
+    victims,
+  };
+}
