@@ -20,6 +20,13 @@ test("a Service publishes its valid addresses, and the gateway's only if the use
   expect(servicePart(service({}, ["192.0.2.1 accept"]), true)).toBeUndefined();
 });
 
+test("a Service does not publish the addresses that kube-proxy ignores as too many", () => {
+  const externalIPs = Array.from({ length: 250 }, (_, i) => `192.0.2.${i + 1}`);
+  const ports = Array.from({ length: 1000 }, (_, i) => ({ port: i + 1 }));
+  const { published } = servicePart({ metadata: {}, spec: { externalIPs, ports } }, false)!;
+  expect(published!.length).toBe(100_000);
+});
+
 test("the machine's endpoints are open to pods, and those of add-ons closed to other machines", () => {
   const partOf = (labels: object, ip = "192.0.2.1") => {
     const endpoints = [{ addresses: [ip] }];

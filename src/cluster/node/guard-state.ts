@@ -5,6 +5,7 @@ import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { usablePorts } from "../../api/rules/endpoint-slices.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
+import { surplusAddressesOf, withoutExternalAddresses } from "../../api/rules/services.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { GATEWAY_SERVICE_LABEL } from "../../api/rules/well-known.ts";
 import { asCidr, type GuardState } from "../../network/model/model.ts";
@@ -24,10 +25,8 @@ const portOf = (protocol: string | undefined, port: number): Port => ({
 });
 
 /** @param publishesGateway whether the user serves Ingresses and Gateways to other machines */
-export function servicePart(
-  { metadata, spec, status }: core.Service,
-  publishesGateway: boolean,
-): GuardPart {
+export function servicePart(service: core.Service, publishesGateway: boolean): GuardPart {
+  const { metadata, spec, status } = withoutExternalAddresses(service, surplusAddressesOf(service));
   if (metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined && !publishesGateway) return undefined;
   const ingress = status?.loadBalancer?.ingress ?? [];
   const ips = validIps([...ingress.map(({ ip }) => ip), ...(spec.externalIPs ?? [])]);

@@ -7,7 +7,7 @@ import type * as discovery from "../../api/gen/discovery/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
-import { type Family, parseAddress } from "../../api/rules/ip.ts";
+import { type Family, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { SelectorError } from "../../api/rules/selectors.ts";
 import { compile } from "../../calico/bgp/config/compile.ts";
 import { type Resources, resourceKeyByKind } from "../../calico/bgp/config/resources.ts";
@@ -32,6 +32,12 @@ import { overlayHostOf } from "../../calico/overlay/hosts.ts";
 import { felixSpecFor } from "../../calico/resources/felix.ts";
 import { keyOf } from "../../client/resources.ts";
 import {
+  hostNetworkPodPart,
+  peerPart,
+  servicePart,
+  slicePart,
+} from "../../cluster/node/guard-state.ts";
+import {
   encodeQuery,
   encodeQuestion,
   encodeReply,
@@ -43,7 +49,11 @@ import { buildPlan } from "../../gateway/core/plan.ts";
 import { endpointsOf } from "../../gateway/data/balancer.ts";
 import { Router } from "../../gateway/data/router.ts";
 import { CLASS_NAME, CONTROLLER } from "../../gateway/model/ownership.ts";
+import { renderTable } from "../../network/guard/nftables.ts";
 import { Maglev } from "../../network/maglev/maglev.ts";
+import { mergeStates } from "../../network/model/model.ts";
+import { clusterRules } from "../../network/model/rules.ts";
+import { modelOf } from "../../network/model/testing.ts";
 import { NftTable } from "../../network/table.ts";
 import { familySyntax } from "../../proxy/family.ts";
 import { healthCheckOf } from "../../proxy/health-checks.ts";
@@ -89,6 +99,25 @@ export function proxyRules(objects: readonly KubeObject[]): string[] {
       healthCheckOf(service, slices, NODE);
     }
     return table.script()!.text;
+  });
+}
+
+/** Returns the script of each family's table, on a machine that has every endpoint's address. */
+export function guardRules(objects: readonly KubeObject[]): string[] {
+  const slices = ofKind<discovery.EndpointSlice>(objects, "EndpointSlice");
+  const addresses = slices.flatMap(({ endpoints }) => endpoints?.flatMap((e) => e.addresses) ?? []);
+  const own = new Set(addresses.flatMap((text) => parseAddress(text) ?? []).map(formatAddress));
+  const parts = [
+    ...ofKind(objects, "Service").map((service) => servicePart(service, true)),
+    ...slices.map((slice) => slicePart(slice, own)),
+    ...ofKind(objects, "Pod").map(hostNetworkPodPart),
+    ...ofKind(objects, "Node").map(peerPart),
+  ];
+  const state = mergeStates(parts.filter((part) => part !== undefined));
+  return families.map((family) => {
+    const model = modelOf({ families: [family], state });
+    for (const { ip, port } of model.published) expectSocketAddress(ip, port);
+    return renderTable(family, "guard", clusterRules(model), true).script;
   });
 }
 

@@ -18,6 +18,7 @@ import { until } from "../until.ts";
 import {
   answerDns,
   felixRules,
+  guardRules,
   NODE,
   NODE_IP,
   planGateway,
@@ -77,6 +78,9 @@ describe.each(batches(2000))("the objects of seed %d (%d)", (batchSeed, size) =>
   );
   test.skipIf(lacks("root", "nft"))("give Felix rules that nft accepts", () =>
     expectAccepted(felixRules(objects)),
+  );
+  test.skipIf(lacks("root", "nft"))("give the guard rules that nft accepts", () =>
+    expectAccepted(guardRules(objects)),
   );
   test("give the userspace mode valid sockets", () => planRelay(objects));
   test("give DNS answers that can be encoded", () => answerDns(objects));
