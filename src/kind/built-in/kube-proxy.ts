@@ -1,3 +1,4 @@
+// Runs kubun's proxy in place of the container of kubeadm's kube-proxy DaemonSet.
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
 import type { HttpTransport } from "../../client/http.ts";
@@ -52,15 +53,16 @@ export async function kubeProxyComponent(
   const cidrs = args.take("cluster-cidr") ?? clusterCidr;
   // The mode is logged at the start.
   const configure = await configureProxy(args.rest, cluster, warn, () => {});
-  const mode = args.take("proxy-mode") ?? "iptables";
+  const configuredMode = args.take("proxy-mode") ?? "iptables";
   const status = {
     health: [{ host: anyAddress, port: 10256 }],
     status: base.status?.status ?? [],
   };
   const podCidrs = cidrs === clusterCidr ? base.podCidrs : cidrs.split(",");
   const options = { transport, nodeName, podCidrs, status, log };
-  const chosen = mode === "userspace" ? mode : base.mode;
-  const proxy = await openProxy({ ...base, ...options, mode: chosen }, configure);
+  // For iptables, ipvs and nftables, the node's own mode applies.
+  const mode = configuredMode === "userspace" ? configuredMode : base.mode;
+  const proxy = await openProxy({ ...base, ...options, mode }, configure);
   // After an edit of the ConfigMap, Felix still runs, but cannot see the clients of Services.
   const warnings =
     proxy.mode === base.mode ? undefined : new UnenforcedPolicies(nodeTransport, base.nodeName);
@@ -68,7 +70,7 @@ export async function kubeProxyComponent(
     name: proxy.name,
     notReady: () => proxy.notReady(),
     async start() {
-      log.info(`Using ${proxy.mode} Proxier`, { configuredMode: mode });
+      log.info(`Using ${proxy.mode} Proxier`, { configuredMode });
       onModeChosen(proxy.mode);
       await Promise.all([proxy.start(), warnings?.start()]);
     },

@@ -1,6 +1,14 @@
 // When one probe of one container runs, and whether its failure counts. A probe is due when
 // upstream's prober usually runs it. Early probes shorten the wait for a success, and their failures
 // are ignored. Their successes decide only what a later probe can take back.
+//
+// A readiness probe with initialDelaySeconds 1 and periodSeconds 10, whose server stays unready:
+//
+//    0.0 s  startedAt
+//    0.1 s  reportedAt
+//    1.0 s  notBefore, and the first earlyAt; retries follow
+//    2.1 s  earlyUntil, untilReadyAt and the first dueAt: this failure is the first to count
+//   12.1 s  the next dueAt
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { ProbeOutcome } from "./outcome.ts";
