@@ -2,12 +2,14 @@
 // them (client-go/tools/record), and events.k8s.io/v1 as the scheduler does
 // (client-go/tools/events). For a repeated event, both increment the count of the existing Event
 // instead of creating a new Event.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../api/object.ts";
 import { nameWithSuffix } from "../api/rules/generated-names.ts";
 import { microTimestamp, timestamp } from "../api/rules/time.ts";
 import { isNamespaceTerminating, isNotFound, StatusError } from "../api/status.ts";
+import { errorMessage } from "../platform/errors.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { LruCache } from "../platform/model/lru-cache.ts";
@@ -142,7 +144,7 @@ abstract class Writer {
         } catch (error) {
           // Only connection errors are retried: the server would reject the event again.
           if (error instanceof StatusError || attempt >= MAX_TRIES || this.#end.signal.aborted) {
-            const err = error instanceof Error ? error.message : String(error);
+            const err = errorMessage(error);
             // This is expected if the namespace is terminating or deleted.
             if (isNotFound(error) || isNamespaceTerminating(error))
               this.#log.info("Server rejected event (will not retry!)", { err }, 4);

@@ -11,6 +11,7 @@ import {
   isVersionTooLarge,
   StatusError,
 } from "../api/status.ts";
+import { errorMessage } from "../platform/errors.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { Backoff, reflectorBackoff } from "../platform/time/backoff.ts";
@@ -294,7 +295,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         if (isNotFound(error) || isReason(error, "InternalError")) this.#unserved.resolve();
         const delay = backoff.next();
         const operation = `${listed ? "watch" : "list"} of ${this.#target.resource}`;
-        const message = error instanceof Error ? error.message : String(error);
+        const message = errorMessage(error);
         if (this.#options.mayBeUnserved && isNotFound(error)) this.#setTrouble(undefined);
         else if (!isGone(error)) this.#setTrouble(`${operation}: ${message}`);
         const { onForbidden } = this.#options;

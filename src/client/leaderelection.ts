@@ -6,6 +6,7 @@ import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { microTimestamp } from "../api/rules/time.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../api/status.ts";
 import type { Component } from "../platform/component.ts";
+import { errorMessage } from "../platform/errors.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock, wait } from "../platform/time/clock.ts";
@@ -318,7 +319,7 @@ export class LeaderElector {
       await this.#transport.update({ ...leases, namespace, name }, { ...lease, spec });
     } catch (error) {
       this.#log.warn("Failed to release the leader election lease", {
-        err: error instanceof Error ? error.message : String(error),
+        err: errorMessage(error),
       });
     }
     this.#observed = { text: "", at: 0 };

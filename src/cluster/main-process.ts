@@ -6,6 +6,7 @@ import { closeSync, readSync, rmSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
 import { SpecError } from "../components/model/spec-error.ts";
+import { errorMessage } from "../platform/errors.ts";
 import { checkSyscall, libc } from "../platform/ffi.ts";
 import { sdNotify } from "../platform/linux/systemd.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
@@ -179,7 +180,7 @@ function append(log: number, text: string | Uint8Array): void {
 }
 
 const failureOf = (error: unknown): Failure => ({
-  message: error instanceof Error ? error.message : String(error),
+  message: errorMessage(error),
   usage: error instanceof UsageError,
   again: error instanceof ConcurrentStartError,
   template: error instanceof SpecError ? error.template : undefined,

@@ -1,5 +1,6 @@
 // Tracks the health of upstream servers, orders them by policy, and detects forwarding loops.
 
+import { errorMessage } from "../platform/errors.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { backoffDelay } from "../platform/time/backoff.ts";
 import { exchange } from "./exchange.ts";
@@ -119,7 +120,7 @@ export class Upstreams {
     if (health.failures === 2)
       this.#log.warn("Upstream DNS server is not responding", {
         resolver: upstreamName(upstream),
-        err: error instanceof Error ? error.message : String(error),
+        err: errorMessage(error),
       });
   }
 

@@ -1,4 +1,5 @@
 // Logs the failures of something that is retried, at a limited rate, and then its recovery.
+import { errorMessage } from "./errors.ts";
 import type { Fields, Logger } from "./log.ts";
 import { type Clock, realClock } from "./time/clock.ts";
 
@@ -40,7 +41,7 @@ export class FailureLog {
 
   failed(message: string, error: unknown, extraFields?: Fields): void {
     const { log, severity, quietPeriod = 0, clock = realClock } = this.#options;
-    const cause = error instanceof Error ? error.message : String(error);
+    const cause = errorMessage(error);
     this.#failures++;
     const fields = { ...this.#options.fields, ...extraFields, failures: this.#failures };
     const now = clock.elapsed();

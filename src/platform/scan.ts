@@ -1,8 +1,10 @@
 // Visits the entries of a directory that many owners share, such as that of all pods. One that is
 // damaged, or that another program has put there, is logged and skipped.
+
 import { existsSync, readdirSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { errorMessage } from "./errors.ts";
 import { readdirOrEmpty } from "./files.ts";
 import { logger } from "./log.ts";
 
@@ -12,7 +14,7 @@ const logged = new Set<string>();
 
 /** Logs an entry that a scan goes past, once for each cause. */
 export function reportSkipped(path: string, error: unknown): void {
-  const err = error instanceof Error ? error.message : String(error);
+  const err = errorMessage(error);
   const key = `${path} ${err}`;
   if (logged.has(key)) return;
   if (logged.size >= MAX_REMEMBERED) logged.clear();

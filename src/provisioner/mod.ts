@@ -29,6 +29,7 @@ import {
 import type { ApiTransport } from "../client/transport.ts";
 import { WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
+import { errorMessage } from "../platform/errors.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
 import { checkMountResponsive } from "../platform/linux/remote-mounts.ts";
@@ -298,7 +299,7 @@ export class Provisioner implements Component {
       return setDirectoryQuota(path, project ?? projectOfVolume(path, volume), toBytes(size));
     } catch (error) {
       this.#log.warn("Failed to set the volume's disk quota", { volume, err: error });
-      return error instanceof Error ? error.message : String(error);
+      return errorMessage(error);
     }
   }
 

@@ -28,6 +28,7 @@ import { Firewall } from "../network/firewall/firewall.ts";
 import type { PortClaims } from "../network/guard/port-claims.ts";
 import { hasMirroredLoopback } from "../network/mirrored-loopback.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
+import { errorMessage } from "../platform/errors.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
@@ -440,7 +441,7 @@ export class KubeProxy implements Component, ProxyStatus {
       const { subject } = this.#proxier;
       this.#failures++;
       this.metrics.recordSyncFailure();
-      this.#notReadyReason = `sync of ${subject} failed: ${error instanceof Error ? error.message : String(error)}`;
+      this.#notReadyReason = `sync of ${subject} failed: ${errorMessage(error)}`;
       this.#failureLog.failed(`Failed to sync ${subject}; will retry`, error, {
         table: this.#options.tableName,
       });

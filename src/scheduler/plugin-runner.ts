@@ -1,5 +1,7 @@
 // Runs framework plugins and extenders on the nodes that passed the kernel's filters.
+
 import type * as core from "../api/gen/core/v1.ts";
+import { errorMessage } from "../platform/errors.ts";
 import type { Cache } from "./cache.ts";
 import type { PluginResults } from "./cycle.ts";
 import type { Rejection } from "./diagnosis.ts";
@@ -41,7 +43,7 @@ export const newAttempt = ({ pod }: PodInfo): Attempt => ({ pod, state: new Map(
 /** Calls a plugin, and prefixes its errors with "running WHAT", as upstream does. */
 export function runPlugin<T>(what: string, call: () => T): T {
   const fail = (cause: unknown): never => {
-    throw new Error(`running ${what}: ${cause instanceof Error ? cause.message : String(cause)}`, {
+    throw new Error(`running ${what}: ${errorMessage(cause)}`, {
       cause,
     });
   };

@@ -1,5 +1,6 @@
 // The scheduling loop: pops pods from the queue in batches, runs the scheduling cycle, and starts
 // their bindings.
+
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../api/version.ts";
@@ -9,6 +10,7 @@ import { rateLimited } from "../client/rate-limit.ts";
 import { nodes, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
+import { errorMessage } from "../platform/errors.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
@@ -490,12 +492,7 @@ export class Scheduler implements Component {
       if (isObsolete()) return;
       if (error instanceof PluginRejectedError)
         this.#results.handleRejection(queued, startedAt, error);
-      else
-        this.#results.handleError(
-          queued,
-          startedAt,
-          error instanceof Error ? error.message : String(error),
-        );
+      else this.#results.handleError(queued, startedAt, errorMessage(error));
     }
   }
 }

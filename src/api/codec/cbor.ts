@@ -3,6 +3,7 @@
 
 import { Buffer } from "../../platform/buffer.ts";
 import { Decoder, Encoder, Tag } from "../../platform/cbor.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { setKey } from "../equal.ts";
 import { isDeeperThan } from "../limits.ts";
 import { timestamp } from "../rules/time.ts";
@@ -88,7 +89,7 @@ function withCborErrors<T>(read: () => T): T {
     return read();
   } catch (error) {
     if (error instanceof CborError) throw error;
-    throw new CborError(error instanceof Error ? error.message : String(error), { cause: error });
+    throw new CborError(errorMessage(error), { cause: error });
   }
 }
 

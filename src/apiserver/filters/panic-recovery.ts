@@ -1,6 +1,8 @@
 // Turns what filters and handlers throw into Status responses.
+
 import { internalError, StatusError } from "../../api/status.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { logger, stackOf } from "../../platform/log.ts";
 import { ErrorReply } from "../http/failure.ts";
 import type { Incoming } from "../http/incoming.ts";
@@ -20,7 +22,7 @@ export function errorResponse(error: unknown, incoming: Incoming, warnings?: War
         path: incoming.target,
         stack: stackOf(error),
       });
-    status = internalError(error instanceof Error ? error.message : String(error));
+    status = internalError(errorMessage(error));
   }
   incoming.state.error = status;
   const { audit } = incoming.state;

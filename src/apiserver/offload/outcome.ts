@@ -1,6 +1,8 @@
 // How a large task ends, on the worker thread or without one.
+
 import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../../api/limits.ts";
 import { badRequest, entityTooLarge, type Status, StatusError } from "../../api/status.ts";
+import { errorMessage } from "../../platform/errors.ts";
 
 /** What the worker posts for each task. */
 export type TaskOutcome =
@@ -23,5 +25,5 @@ export function errorOutcome(error: unknown): TaskOutcome {
       status: badRequest("exceeded max depth: the object is nested too deeply for this operation")
         .status,
     };
-  return { error: error instanceof Error ? error.message : String(error) };
+  return { error: errorMessage(error) };
 }

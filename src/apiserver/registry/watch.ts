@@ -2,6 +2,7 @@
 
 import { internalError, invalid, type Status, type StatusError } from "../../api/status.ts";
 import type { WatchOptions } from "../../client/transport.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { Entry, type WatchCacheEvent } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
 import { parseResourceVersion, resourceVersionTooOld } from "./read.ts";
@@ -158,7 +159,7 @@ export class Watcher {
 
   /** Ends the watch with an ERROR event, after the events that are already queued. */
   #fail(error: unknown): void {
-    const why = internalError(error instanceof Error ? error.message : String(error));
+    const why = internalError(errorMessage(error));
     this.push({ type: "ERROR", status: why.status });
     this.close();
   }

@@ -8,6 +8,7 @@ import { endpointSlices, keyOf } from "../../client/resources.ts";
 import { Conntrack } from "../../network/conntrack.ts";
 import { Resync } from "../../network/resync.ts";
 import { watchNetwork } from "../../network/watcher.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -390,7 +391,7 @@ export class Enforcement {
     } catch (error) {
       this.#failures++;
       metrics.recordApplyFailure();
-      this.#syncError = `failed to apply network policies: ${error instanceof Error ? error.message : String(error)}`;
+      this.#syncError = `failed to apply network policies: ${errorMessage(error)}`;
       this.#failureLog.failed("Failed to apply network policies; will retry", error, {
         table: this.#o.tableName,
       });

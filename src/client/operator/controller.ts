@@ -1,5 +1,6 @@
 // An operator while it leads: informers, and a reconcile call whenever an object or its dependents
 // change.
+
 import { deepEqual } from "../../api/equal.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import {
@@ -8,6 +9,7 @@ import {
   isNotFound,
   type StatusError,
 } from "../../api/status.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import { checkedVerdict } from "../check-arguments.ts";
@@ -347,10 +349,7 @@ export class Controller<T extends KubeObject> {
     const { name, kind } = (isNotFound(error) && (error as StatusError).status.details) || {};
     const isGone = name === object.metadata.name && kind === this.#operator.of.resource;
     if (isGone || isConflict(error) || isNamespaceTerminating(error)) return;
-    const message = (error instanceof Error ? error.message : String(error)).slice(
-      0,
-      MAX_EVENT_LENGTH,
-    );
+    const message = errorMessage(error).slice(0, MAX_EVENT_LENGTH);
     const at = this.#client.environment.clock.elapsed();
     const last = this.#failures.get(key);
     if (last?.message === message && at - last.at < EVENT_PERIOD) return;

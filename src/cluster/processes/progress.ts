@@ -1,6 +1,7 @@
 // Reports startup progress to a terminal checklist, or to the parent of a detached process.
 
 import type { ComponentStatus } from "../../platform/component.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import type { Problem } from "../model/problems.ts";
 
 export interface StepEvent {
@@ -43,7 +44,7 @@ export abstract class Progress {
       this.step({
         name,
         state: "failed",
-        note: e instanceof Error ? e.message : String(e),
+        note: errorMessage(e),
         took: performance.now() - started,
       });
       throw e;

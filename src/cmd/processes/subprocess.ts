@@ -12,6 +12,7 @@ import {
 import { DetachedProgress } from "../../cluster/processes/progress.ts";
 import { serveStatusSocket } from "../../cluster/processes/status-socket.ts";
 import { armWatchdog } from "../../cluster/processes/watchdog.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { startFetchThread } from "../../platform/http/start-fetch.ts";
 import { logInSystemTimeZone } from "../../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../../platform/log.ts";
@@ -98,7 +99,7 @@ const subprocessCommand = ({
         await running.stop();
         return code;
       } catch (e) {
-        const message = e instanceof Error ? e.message : String(e);
+        const message = errorMessage(e);
         progress.send({
           type: "failed",
           message,

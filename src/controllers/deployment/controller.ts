@@ -9,6 +9,7 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { deployments, keyOf, pods, replicaSets, resource } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import {
   adoptAndRelease,
   type Controller,
@@ -180,7 +181,7 @@ class DeploymentController implements Controller {
       if (isNamespaceTerminating(error)) return false;
       if (isAlreadyExists(error))
         return this.#handleNameCollision(d, write.object as appsV1.ReplicaSet, error);
-      const message = error instanceof Error ? error.message : String(error);
+      const message = errorMessage(error);
       this.#events.event(
         referenceTo(d, deployments),
         "Warning",

@@ -1,11 +1,13 @@
 // The garbage collector: watches every deletable resource, maintains the dependency graph, and
 // checks with the API server before it deletes anything.
+
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import type { Collection } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
@@ -128,7 +130,7 @@ class GarbageCollector implements Controller {
         return true;
       } catch (error) {
         this.#ctx.log.warn("Garbage collector failed to discover API resources", {
-          err: error instanceof Error ? error.message : String(error),
+          err: errorMessage(error),
         });
         if (this.#stopped) break;
         await new Promise<void>((resolve) => {

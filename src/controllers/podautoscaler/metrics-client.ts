@@ -1,5 +1,6 @@
 // A client of metrics.k8s.io, which kubun serves, and of the custom and external metrics APIs,
 // which adapters serve.
+
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as meta from "../../api/gen/meta/v1.ts";
 import type * as metrics from "../../api/gen/metrics/v1beta1.ts";
@@ -8,6 +9,7 @@ import { toMilli } from "../../api/quantity.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { type Collection, collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import type { MetricsClient } from "./metrics.ts";
 import type { Sample } from "./replica-calculator.ts";
 
@@ -204,7 +206,7 @@ export class RestMetricsClient implements MetricsClient {
 }
 
 function fail(what: string, cause: unknown): never {
-  throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+  throw new Error(`${what}: ${errorMessage(cause)}`, { cause });
 }
 
 /** Finds the reference's resource among the discovered ones. */

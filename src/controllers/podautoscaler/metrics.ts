@@ -1,8 +1,10 @@
 // Computes the proposed replicas and the status for each type of metric.
+
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as meta from "../../api/gen/meta/v1.ts";
 import { fromMilli, toMilli } from "../../api/quantity.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { selectorText } from "../framework/selector-text.ts";
 import {
   calculateReplicas,
@@ -71,7 +73,7 @@ export class MetricError extends Error {
   /** The message without its prefix, for the condition. */
   readonly detail: string;
   constructor(reason: string, prefix: string, cause: unknown) {
-    const detail = cause instanceof Error ? cause.message : String(cause);
+    const detail = errorMessage(cause);
     super(`${prefix}: ${detail}`, { cause });
     this.reason = reason;
     this.detail = detail;
@@ -88,7 +90,7 @@ async function wrapError<T>(what: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (cause) {
-    throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, {
+    throw new Error(`${what}: ${errorMessage(cause)}`, {
       cause,
     });
   }

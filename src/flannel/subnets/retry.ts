@@ -1,6 +1,7 @@
 // Retries an operation with backoff, for example while etcd is down or a node has no podCIDR. The
 // current reason is exposed for readiness, and logged when it changes.
 
+import { errorMessage } from "../../platform/errors.ts";
 import type { Logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { type Clock, wait } from "../../platform/time/clock.ts";
@@ -47,7 +48,7 @@ export class Retrier {
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof RetryableError) && !this.#isRetryable(error)) throw error;
-        const message = error instanceof Error ? error.message : String(error);
+        const message = errorMessage(error);
         this.waitingFor = error instanceof RetryableError ? message : `${what}: ${message}`;
       }
       await wait(this.#clock, backoff.next(), signal);

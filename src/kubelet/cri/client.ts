@@ -1,6 +1,7 @@
 // The CRI clients, and the conversion of their responses to the kubelet's types.
 
 import { isIP } from "node:net";
+import { errorMessage } from "../../platform/errors.ts";
 import { labelText } from "../../platform/metrics.ts";
 import {
   containerInfo,
@@ -145,7 +146,7 @@ export function ignoreNotFound(error: unknown): void {
 export function formatRpcError(error: unknown): string {
   if (error instanceof RpcError)
     return `rpc error: code = ${Code[error.code]} desc = ${error.message}`;
-  return error instanceof Error ? error.message : String(error);
+  return errorMessage(error);
 }
 
 export const containerStates: Readonly<Record<ContainerState, RuntimeContainerState>> = {

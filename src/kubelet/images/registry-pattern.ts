@@ -23,8 +23,10 @@ function splitDomain(domain: string): { labels: string[]; port: string } {
 }
 
 function matchesLabel(glob: string, label: string): boolean {
-  const source = glob.replace(/[+^${}()|[\]\\]/g, "\\$&").replaceAll("?", ".");
-  return new RegExp(`^${source.replace(/\*+/g, ".*")}$`).test(label);
+  const source = glob.replace(/\*+|./g, (token) =>
+    token[0] === "*" ? ".*" : token === "?" ? "." : RegExp.escape(token),
+  );
+  return new RegExp(`^${source}$`).test(label);
 }
 
 /** A glob covers one label of the host. The port must be the same, and the path is a prefix. */

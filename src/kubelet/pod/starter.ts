@@ -3,6 +3,7 @@
 import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { withPathInside } from "../../platform/linux/secure-join.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
@@ -307,11 +308,7 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
     const failed =
       error instanceof WaitError
         ? error
-        : new WaitError(
-            "CreateContainerConfigError",
-            error instanceof Error ? error.message : String(error),
-            { cause: error },
-          );
+        : new WaitError("CreateContainerConfigError", errorMessage(error), { cause: error });
     record("Warning", "Failed", `Error: ${failed.message}`);
     if (failed.reason === "CreateContainerError") metrics.imageVolumeErrors.inc(imageVolumes);
     throw failed;
@@ -452,7 +449,7 @@ async function buildConfig(
   }).catch((error: unknown) => {
     throw error instanceof ConfigError
       ? error
-      : new ConfigError(error instanceof Error ? error.message : String(error), { cause: error });
+      : new ConfigError(errorMessage(error), { cause: error });
   });
   const blockDevices = (container.volumeDevices ?? []).map(({ name, devicePath }) => {
     const { path, readOnly } = ctx.volumes.volume(pod, name);

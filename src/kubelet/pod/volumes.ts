@@ -3,6 +3,7 @@
 // one of its containers starts.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { usedVolumes } from "../../pod/volumes.ts";
 import {
   AttachLimitError,
@@ -140,7 +141,7 @@ export class PodVolumes {
         } catch (error) {
           if (error instanceof Error && error.name === "AbortError") return;
           failed.set(volume.name, error);
-          const message = error instanceof Error ? error.message : String(error);
+          const message = errorMessage(error);
           startFailures.failed(pod, `volume ${volume.name}`, message, clock.elapsed());
           recorder(this.#ctx, pod)(
             "Warning",

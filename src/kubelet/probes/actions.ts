@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { type Clock, MAX_TIMER_DELAY, withDeadline } from "../../platform/time/clock.ts";
 import { expand } from "../../pod/expand.ts";
@@ -160,7 +161,7 @@ async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeO
   } catch (error) {
     return {
       ok: false,
-      output: error instanceof Error ? error.message : String(error),
+      output: errorMessage(error),
       errored: "unknown",
     };
   }

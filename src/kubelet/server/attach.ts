@@ -1,6 +1,8 @@
 // Attach for stdinOnce containers. Output is read from the start of the log so that none is lost,
 // and the runtime's attach carries the input.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import type { RuntimeContainer } from "../../pod/runtime-pod.ts";
 import type { ExecSession, RemoteCommand, Sink, Upgrade } from "../../rpc/remotecommand/mod.ts";
@@ -54,7 +56,7 @@ export async function attachFromStart(input: AttachInput): Promise<void> {
     await new Attachment(input, session).run(url);
     session.finish(successStatus);
   } catch (error) {
-    session.finish(failureStatus(error instanceof Error ? error.message : String(error)));
+    session.finish(failureStatus(errorMessage(error)));
   }
 }
 

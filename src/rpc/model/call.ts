@@ -2,6 +2,7 @@
 // responses and a status.
 
 import type { DescMessage, Message } from "@bufbuild/protobuf";
+import { errorMessage } from "../../platform/errors.ts";
 import { logger } from "../../platform/log.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -348,7 +349,7 @@ export class Call implements HandlerContext, RawCall {
     if (this.#finished) return;
     log.error("RPC handler failed", error, this.#logFields());
     this.finish(
-      new RpcError(Code.Unknown, error instanceof Error ? error.message : String(error), {
+      new RpcError(Code.Unknown, errorMessage(error), {
         cause: error,
       }),
     );

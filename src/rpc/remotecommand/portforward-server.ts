@@ -1,6 +1,7 @@
 // The server side of port-forward: SPDY with a stream pair per connection, SPDY tunneled through a
 // WebSocket, or WebSocket channels.
 
+import { errorMessage } from "../../platform/errors.ts";
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
 import {
@@ -72,10 +73,7 @@ async function reportForwardingError(
   try {
     await run;
   } catch (cause) {
-    const [prefix, reason] = [
-      `error forwarding port ${port}`,
-      cause instanceof Error ? cause.message : String(cause),
-    ];
+    const [prefix, reason] = [`error forwarding port ${port}`, errorMessage(cause)];
     // When proxying, the backend's error message may already have the prefix.
     const text = reason.startsWith(prefix) ? reason : `${prefix}: ${reason}`;
     error.write(new TextEncoder().encode(text));

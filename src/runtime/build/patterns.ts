@@ -4,8 +4,6 @@ import { existsSync } from "node:fs";
 import { posix } from "node:path";
 import { readTextFile } from "../../platform/text-file.ts";
 
-const quote = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&");
-
 /**
  * Compiles a pattern to an anchored RegExp; `deep` enables "**". @throws Error for a character
  * class that is not valid.
@@ -29,7 +27,7 @@ export function compilePattern(pattern: string, deep = false): RegExp {
           /\\(.)/gsu,
           (_, escaped: string) => `\\u{${escaped.codePointAt(0)!.toString(16)}}`,
         );
-      return quote(token.replace(/^\\/, ""));
+      return RegExp.escape(token.replace(/^\\/, ""));
     },
   );
   try {

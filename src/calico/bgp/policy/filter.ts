@@ -78,8 +78,7 @@ function isInNetwork(
   return isWithin === (operator === "In");
 }
 
-const pattern = (link: string) =>
-  new RegExp(`^${link.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`);
+const pattern = (link: string) => new RegExp(`^${link.split("*").map(RegExp.escape).join(".*")}$`);
 
 function firstAses({ asPath }: Attributes, count: number): readonly number[] {
   const ases = [];

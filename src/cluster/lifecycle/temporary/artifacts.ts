@@ -1,4 +1,5 @@
 // What `kubun run --keep-on-failure` and `kind export logs` save of a cluster.
+
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { defaultConfig } from "../../../client/kubeconfig.ts";
 import { builtin, pods } from "../../../client/resources.ts";
 import { connectServices } from "../../../client/services.ts";
 import type { ApiTransport, Target } from "../../../client/transport.ts";
+import { errorMessage } from "../../../platform/errors.ts";
 import { formatColumns } from "../../../platform/text-table.ts";
 import { withTimeout } from "../../../platform/time/wait.ts";
 import { DataDir } from "../../model/data-dir.ts";
@@ -158,7 +160,7 @@ export async function writeArtifacts(
 ): Promise<void> {
   const problems: string[] = [];
   const recordError: ErrorRecorder = (what) => (error) =>
-    void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
+    void problems.push(`${what}: ${errorMessage(error)}\n`);
   const dataDir = new DataDir(cluster.dataDir);
   const record = dataDir.read();
   const copying =

@@ -1,7 +1,9 @@
 // The process that starts and deletes the cluster of `kubun run`. It deletes the cluster when its
 // standard input ends, which happens however `kubun run` exits.
+
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { errorMessage } from "../../../platform/errors.ts";
 import { type ProcessId, run, signalProcess } from "../../../platform/process.ts";
 import { selfCommand } from "../../../platform/program.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
@@ -16,8 +18,7 @@ import { ScratchDir } from "./scratch.ts";
 /** Milliseconds between two attempts to stop a cluster that is still starting. */
 const STOP_INTERVAL = 200;
 
-const warn = (error: unknown): void =>
-  void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
+const warn = (error: unknown): void => void process.stderr.write(`kubun: ${errorMessage(error)}\n`);
 
 interface Input {
   request: Promise<ClusterRequest | undefined>;
