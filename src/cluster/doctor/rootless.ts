@@ -3,7 +3,8 @@
 import { existsSync } from "node:fs";
 import { release } from "node:os";
 import { readText } from "../../platform/files.ts";
-import { cgroups, cgroupWriteError } from "../../platform/linux/cgroup.ts";
+import { cgroupDir, cgroups, cgroupWriteError } from "../../platform/linux/cgroup.ts";
+import { groupTypeError } from "../../platform/linux/cgroup-type.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import {
@@ -127,7 +128,9 @@ const rules: readonly Rule<RootlessFacts>[] = [
       if ("chosen" in cgroup)
         return cgroup.isWritable
           ? ok(cgroup.chosen)
-          : missing(`KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user`);
+          : missing(
+              `KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user, or cannot hold those of pods`,
+            );
       if (cgroup.version === 1)
         return warning(
           withoutCgroups(
@@ -207,7 +210,12 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
     hasNoNewPrivs: hasNoNewPrivs(),
     subordinateIdCount: Math.min(count("uid"), count("gid")),
     cgroup: chosen
-      ? { chosen, isWritable: cgroupWriteError(chosen) === undefined }
+      ? {
+          chosen,
+          isWritable:
+            (cgroupWriteError(chosen) ?? groupTypeError(cgroupDir("", chosen) ?? "/")) ===
+            undefined,
+        }
       : {
           version: cgroups().version,
           hasUserManager: hasUserManager(),

@@ -3,6 +3,7 @@
 import { removeFuse } from "../../network/guard/fuse.ts";
 import { removeTransit, TRANSIT_TABLE } from "../../network/guard/guard.ts";
 import { dottedSysctl } from "../../platform/sysctl-name.ts";
+import { restoreCgroupRoot } from "./cgroup-root.ts";
 import { areHostSettingsInUse, markHostSettingsInUse, removeSharedDir } from "./changes.ts";
 import { removeIptablesHint } from "./iptables-hint.ts";
 import { removeMountPoints } from "./mount-points.ts";
@@ -54,6 +55,7 @@ export function restoreHostSettings(): void {
   if (areHostSettingsInUse()) return;
   restoreNetworkSettings();
   removeIptablesHint();
+  restoreCgroupRoot();
   restoreMounts();
   removeMountPoints();
   removeSharedDir();

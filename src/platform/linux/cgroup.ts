@@ -1,7 +1,9 @@
 // cgroup v1 (including hybrid layouts) and v2.
 import { constants, existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { checkAccess } from "../runtime/access.ts";
+import { which } from "../runtime/which.ts";
 import { retry } from "../time/wait.ts";
+import { groupTypeError } from "./cgroup-type.ts";
 
 const ROOT = "/sys/fs/cgroup";
 
@@ -93,12 +95,36 @@ export function runtimeMountPoints({ version, hierarchies }: CgroupMounts): stri
   return usual.length > 0 ? usual : all;
 }
 
-let probed: { error: string | undefined } | undefined;
+let probed: { error: string | undefined; isWritable: boolean } | undefined;
+
+function probe(): NonNullable<typeof probed> {
+  const error = writeError(runtimeMountPoints(cgroups()));
+  if (error !== undefined || cgroups().version === 1) return { error, isWritable: !error };
+  return { error: groupTypeError(ROOT), isWritable: true };
+}
 
 /** Why containers that this process starts get no cgroups; undefined if they do. Probed once. */
 export function cgroupsError(): string | undefined {
-  probed ??= { error: writeError(runtimeMountPoints(cgroups())) };
+  probed ??= probe();
   return probed.error;
+}
+
+/**
+ * The words before a command that must see a root group as read-only because it is of no use. runc
+ * would try it all the same, turn on its controllers, and make groups threaded.
+ */
+export function unusableCgroupsPrefix(): string[] {
+  if (cgroupsError() === undefined || !probed!.isWritable) return [];
+  const script = `mount -n -o remount,bind,ro ${ROOT}; exec "$@"`;
+  return [
+    which("unshare") ?? "unshare",
+    "--mount",
+    "--propagation=unchanged",
+    "sh",
+    "-ec",
+    script,
+    "sh",
+  ];
 }
 
 /** Whether the limits of a controller have an effect on containers. */

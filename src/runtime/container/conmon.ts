@@ -83,11 +83,7 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
   const log = join(bundle, "conmon.log");
   const argv = [
     ...[findConmon(), "--api-version", "1", "-c", id, "-u", id, "-n", id, "-b", bundle],
-    ...[
-      "-r",
-      runtime.path,
-      ...runtime.globalFlagsForCreate(bundle).flatMap((arg) => ["--runtime-arg", arg]),
-    ],
+    ...runtime.commandForCreate(bundle).flatMap((word, i) => [i ? "--runtime-arg" : "-r", word]),
     ...[
       "-p",
       pidFile(bundle),

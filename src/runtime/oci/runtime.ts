@@ -3,7 +3,7 @@ import { closeSync, constants, existsSync, openSync, readSync, rmSync } from "no
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { writeAtomic } from "../../platform/files.ts";
-import { cgroups } from "../../platform/linux/cgroup.ts";
+import { cgroups, unusableCgroupsPrefix } from "../../platform/linux/cgroup.ts";
 import { isProcessAlive, mustRun, type ProcessId, run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import type { OciResources, OciSpec } from "./types.ts";
@@ -63,18 +63,21 @@ export class OciRuntime {
   }
 
   /**
-   * The global flags for `create`. Without a log file, runc would log to the container's stderr.
-   * Errors go to both.
+   * The words before `create`. Without a log file, runc would log to the container's stderr. Errors
+   * go to both.
    */
-  globalFlagsForCreate(bundle: string): string[] {
+  commandForCreate(bundle: string): string[] {
     return [
+      ...unusableCgroupsPrefix(),
+      this.path,
       ...this.globalFlags,
       ...(this.#isRunc ? this.logFlags(join(bundle, "runtime.log")) : []),
     ];
   }
 
   command(...args: string[]): string[] {
-    return [this.path, ...this.globalFlags, ...args];
+    const prefix = args[0] === "create" ? unusableCgroupsPrefix() : [];
+    return [...prefix, this.path, ...this.globalFlags, ...args];
   }
 
   /** Lets a created container's process run. */
