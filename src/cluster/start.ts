@@ -20,9 +20,11 @@ import { stopAtShutdown } from "./machine/systemd.ts";
 import { changingProcessOf, UnhealthyChange } from "./model/change.ts";
 import { type ClusterFile, roleOf } from "./model/cluster-file.ts";
 import { alreadyStartingError, type DataDir, isRunning } from "./model/data-dir.ts";
+import { UPGRADE_BACKUP } from "./model/layout.ts";
 import { Access, grantAccess } from "./model/owner.ts";
 import { remedy } from "./model/remedy.ts";
 import { withSpec } from "./model/spec-values.ts";
+import { needsWayBack } from "./model/upgrade.ts";
 import type { Progress, StepEvent } from "./processes/progress.ts";
 import { StartMonitor } from "./processes/start-monitor.ts";
 import {
@@ -185,6 +187,11 @@ export async function startMachine(
   interrupt: AbortSignal,
 ): Promise<RunningCluster> {
   using _ = lockStart(dir, dir.read()!, plan);
+  if (needsWayBack(dir, dir.read()!) && !plan.change?.isUndo) {
+    const { saveWayBack } = await import("../migrations/cluster/way-back.ts");
+    await saveWayBack(dir, dir.read()!);
+    log.info("Saved the cluster before its conversion", { file: dir.file(UPGRADE_BACKUP) });
+  }
   if (plan.change) await (await import("./change/hand-over.ts")).takeOver(dir, plan.change);
   const before = dir.read()!;
   const start = async (monitor: Progress) =>

@@ -23,6 +23,8 @@ export const WORKING_FILES_DIR = "earlier-settings";
 export const COREFILE_COPY = "corefile.json";
 /** With a time appended, a directory of restored images that the nodes have yet to import. */
 export const RESTORED_IMAGES_PREFIX = "restored-images-";
+/** The objects and settings as they were before the last conversion. */
+export const UPGRADE_BACKUP = "before-upgrade.backup";
 /** In a clone, what its source uses: see source-use.ts. */
 export const SOURCE_USE_FILE = "source-use.json";
 /** In a restored cluster, the names of the images that its workloads had at the backup. */
@@ -37,6 +39,7 @@ const layout: Readonly<Record<string, Entry>> = {
   "membership\\.json": {},
   "servers\\.json": {},
   "backup-status\\.json": {},
+  "before-upgrade\\.backup": {},
   "admin\\.kubeconfig(\\.lock)?": {},
   [GROWTH_MARKER]: {},
   "\\.kubun-restoring": {},

@@ -9,6 +9,9 @@ import {
 } from "../../api/version.ts";
 import { type FeatureSpec, versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
+import { FORMAT } from "../../migrations/format.ts";
+import type { ClusterFile } from "./cluster-file.ts";
+import { readManifestEdits } from "./manifest-edits.ts";
 
 /**
  * Throws a UsageError for a cluster that another release of kubun recorded with a version that this
@@ -65,3 +68,13 @@ export const versionToFollow = (
   peers: PeerVersions,
 ): KubernetesVersion | undefined =>
   [...peers.values()].some((version) => minorOf(version) > minorOf(own)) ? next(own) : undefined;
+
+/**
+ * Whether a start converts objects of which there is no other copy. A restored cluster has its
+ * backup, and kubun cannot read those in an etcd that a kind cluster's manifest names.
+ */
+export const needsWayBack = (dir: { path: string }, cluster: ClusterFile): boolean =>
+  cluster.format < FORMAT &&
+  cluster.server !== undefined &&
+  !cluster.worker &&
+  !readManifestEdits(dir.path, "kube-apiserver")?.otherEtcd;
