@@ -3,7 +3,7 @@
 // TLS stays end to end.
 import type { AddressInfo, Server, Socket } from "node:net";
 import type { Node } from "../../api/gen/core/v1.ts";
-import { isSimulatedTarget } from "../../api/rules/simulated.ts";
+import { isSimulatedTarget, SKIP_WEBHOOKS_ANNOTATION } from "../../api/rules/simulated.ts";
 import { serviceUnavailable } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { createTcpServer } from "../../platform/node-streams.ts";
@@ -131,7 +131,7 @@ export class NodeTunnels {
     const { protocol, hostname } = new URL(origin);
     if (isSimulatedTarget(this.#findNode(node), hostname))
       throw serviceUnavailable(
-        `dial tcp ${hostname}:${urlPort(origin)}: node ${node} is simulated, and runs no containers (to skip admission webhooks there, use --skip-simulated-webhooks)`,
+        `dial tcp ${hostname}:${urlPort(origin)}: node ${node} is simulated, and runs no containers (to skip admission webhooks there, run 'kubectl annotate node ${node} ${SKIP_WEBHOOKS_ANNOTATION}=true')`,
       );
     const pool = this.#pools.get(node);
     if (!pool?.isOpen) return origin;
