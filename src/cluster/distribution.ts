@@ -25,6 +25,7 @@ export const kubunDistribution: Distribution = {
   settings: {
     isFileOnlyFlag: () => false,
     checkChange: async () => {},
+    checkFiles: async () => {},
     isReadInPlace: () => false,
   },
   controlPlane: () => controlPlane,

@@ -151,7 +151,7 @@ export const commandGroups: readonly Group[] = [
       {
         name: "doctor",
         summary: "Checks this machine, and shows how to fix problems",
-        load: async () => (await import("./cluster/doctor.ts")).default,
+        load: async () => (await import("./doctor.ts")).default,
       },
       {
         name: "install",

@@ -66,6 +66,8 @@ export function kindDistribution(spec: Partial<ClusterSpec>): Distribution {
     settings: {
       isFileOnlyFlag,
       checkChange: async (...args) => (await import("./settings.ts")).checkNotIgnored(...args),
+      checkFiles: async (...args) =>
+        (await import("./control-plane/check-manifests.ts")).checkStaticPods(...args),
       // A static pod reads a mounted file whenever its user restarts it.
       isReadInPlace: (file) =>
         nodeMounts.some(({ hostPath }) => `${file}/`.startsWith(join(hostPath, "/"))),

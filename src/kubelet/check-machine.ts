@@ -7,7 +7,7 @@ import { givenIPs } from "./node/addresses.ts";
 import type { Machine } from "./node/machine.ts";
 import type { KubeletSettings } from "./settings.ts";
 
-function checkLimits(o: KubeletSettings, machine: Machine, log: Logger): void {
+function checkLimits(o: KubeletSettings, machine: Machine, log: Pick<Logger, "warn">): void {
   const hasHugePages = Object.values(machine.hugePages).some((bytes) => bytes > 0);
   const needed = ["cpu", "memory", ...(hasHugePages ? ["hugetlb"] : [])];
   const lacking = needed.filter((controller) => !canLimit(controller));
@@ -21,7 +21,11 @@ function checkLimits(o: KubeletSettings, machine: Machine, log: Logger): void {
 }
 
 /** Throws if the machine cannot support a setting, and logs the settings that have no effect. */
-export function checkMachine(o: KubeletSettings, machine: Machine, log: Logger): void {
+export function checkMachine(
+  o: KubeletSettings,
+  machine: Machine,
+  log: Pick<Logger, "warn">,
+): void {
   if (o.failSwapOn && machine.info.swap)
     throw new UsageError(
       "running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false",

@@ -14,3 +14,7 @@ export const stepsAfter = <S extends { readonly format: number }>(
 /** The message that refuses newer data. */
 export const newerFormatMessage = (what: string, format: number): string =>
   `${what} was written by a newer version of kubun (format ${format}, this one reads up to ${FORMAT}): use that version`;
+
+/** What a command says before a conversion. */
+export const wayBackNote = (file: string): string =>
+  `This kubun converts the cluster. It first saves the objects and settings in ${file}, which the previous kubun can restore.`;

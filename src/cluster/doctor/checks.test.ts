@@ -1,13 +1,18 @@
 import { expect, test } from "bun:test";
-import { evaluate } from "./checks.ts";
-import type { Facts } from "./facts.ts";
-import { canStart } from "./finding.ts";
+import { evaluate as advise } from "./checks.ts";
+import type { Facts as AdviceFacts } from "./facts.ts";
+import { applyRules, canStart } from "./finding.ts";
 import { simulatedCommand } from "./no-containers.ts";
+import { nodeRules } from "./node-checks.ts";
+import type { NodeFacts } from "./node-facts.ts";
+
+type Facts = AdviceFacts & NodeFacts;
+
+const evaluate = (facts: Facts) => [...applyRules(nodeRules, facts), ...advise(facts)];
 
 const good: Facts = {
   root: true,
   missingPackages: [],
-  sudoCommand: "sudo /opt/kubun/bin/kubun doctor",
   clusterExists: false,
   supportsDiskImage: true,
   ociRuntime: { name: "runc", version: "1.1.5+ds1" },
@@ -15,8 +20,6 @@ const good: Facts = {
   cgroups: { version: 2, controllers: ["cpu", "memory", "pids", "cpuset"] },
   bridgeNetfilter: "loaded",
   containerd: "absent",
-  networks: { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", notes: [] },
-  port: { wanted: 6443 },
   firewall: [],
   lockedChains: [],
   nameServers: ["192.0.2.53"],
@@ -29,7 +32,6 @@ const good: Facts = {
 
 const rows: [check: string, state: string, facts: Partial<Facts>, message: string, fix?: string][] =
   [
-    ["root", "missing", { root: false }, "a node needs root", "sudo /opt/kubun/bin/kubun doctor"],
     [
       "programs",
       "missing",
@@ -65,8 +67,35 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     [
       "overlayfs",
       "warning",
-      { overlay: { error: "wrong fs type", worksOnTmpfs: true }, supportsDiskImage: false },
+      {
+        overlay: { error: "wrong fs type", worksOnTmpfs: true },
+        supportsDiskImage: false,
+        isTemporary: true,
+      },
       "in memory",
+    ],
+    [
+      "overlayfs",
+      "missing",
+      { overlay: { error: "wrong fs type", worksOnTmpfs: true }, supportsDiskImage: false },
+      "put --data-dir on a volume",
+    ],
+    [
+      "programs",
+      "warning",
+      {
+        missingPackages: [{ name: "runc", why: "starts containers" }],
+        installCommand: "apk add runc",
+        willInstall: true,
+      },
+      "'kubun up' installs",
+      "sudo apk add runc",
+    ],
+    [
+      "cgroups",
+      "missing",
+      { cgroups: { ...good.cgroups, lacksHugetlb: true } },
+      "no hugetlb controller",
     ],
     ["OCI runtime", "missing", { ociRuntime: { error: "conmon is too old" } }, "conmon is too old"],
     [
@@ -175,39 +204,6 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     ["bridges", "ok", { bridgeNetfilter: "loadable" }, "'kubun up' loads"],
     ["containerd", "ok", { containerd: "running" }, "only with --container-runtime-endpoint"],
-    [
-      "networks",
-      "missing",
-      { networks: { error: "no private network is free" } },
-      "no private network is free",
-    ],
-    [
-      "networks",
-      "ok",
-      {
-        networks: {
-          podCidr: "10.244.0.0/16",
-          serviceCidr: "172.16.0.0/20",
-          notes: ["services get 172.16.0.0/20, because …"],
-        },
-      },
-      "pods 10.244.0.0/16, services 172.16.0.0/20; services get 172.16.0.0/20, because …",
-    ],
-    [
-      "port",
-      "ok",
-      { port: { wanted: 6443, usedBy: "haproxy, process 7" } },
-      "haproxy, process 7 uses port 6443",
-    ],
-    [
-      "port",
-      "ok",
-      {
-        runningServerUrl: "https://127.0.0.1:6443",
-        port: { wanted: 6443, usedBy: "bun, process 7" },
-      },
-      "the cluster runs at https://127.0.0.1:6443",
-    ],
     ["firewall", "ok", { firewall: ["ip filter FORWARD"] }, "ip filter FORWARD would stop pods"],
     [
       "firewall",
@@ -227,13 +223,6 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
       "ok",
       { proxies: { HTTPS_PROXY: "http://192.0.2.8:3128", NO_PROXY: "localhost" } },
       "through the proxy in HTTPS_PROXY",
-    ],
-    [
-      "clock",
-      "missing",
-      { clockError: "this machine's clock says 1970" },
-      "1970",
-      "sudo timedatectl set-ntp true",
     ],
     ["disk", "warning", { disk: { free: 2 ** 30, files: 1_000_000 } }, "1.0 GiB free"],
     [
@@ -276,11 +265,9 @@ for (const [name, state, facts, message, fix] of rows) {
     expect(check.state as string).toBe(state);
     expect(check.message).toContain(message);
     expect(check.fix).toBe(fix);
-    // The remaining checks need root.
-    if (name !== "root")
-      expect(checks.filter((c) => c.state !== "ok").map((c) => c.name)).toEqual(
-        state === "ok" ? [] : [name],
-      );
+    expect(checks.filter((c) => c.state !== "ok").map((c) => c.name)).toEqual(
+      state === "ok" ? [] : [name],
+    );
     expect(canStart(checks)).toBe(state !== "missing");
   });
 }

@@ -1,10 +1,8 @@
-// The checks of `kubun doctor`: the node checks from node-checks.ts, plus checks of ports,
-// firewall, DNS, kubectl and system limits.
+// The advice of `kubun doctor`: what hinders some pods or users, but no start.
 import { kubernetesVersions, minorOf } from "../../api/version.ts";
 import { missingFilesWarning } from "../../runtime/images/bun-userland.ts";
 import type { Facts } from "./facts.ts";
-import { applyRules, type Check, canStart, missing, ok, type Rule, warning } from "./finding.ts";
-import { nodeRules } from "./node-checks.ts";
+import { applyRules, type Check, ok, type Rule, warning } from "./finding.ts";
 import { tunProblem } from "./tun.ts";
 
 /** Below these limits, a few programs that watch files exhaust a user's inotify quota. */
@@ -15,18 +13,6 @@ const inotifyLimits = [
 const OPEN_FILES = 4096;
 
 const rules: readonly Rule<Facts>[] = [
-  {
-    name: "root",
-    evaluate: ({ root, rootless, sudoCommand }) => {
-      if (root) return ok("this user is root");
-      if (rootless && canStart(rootless)) return ok("this user can run a node without root");
-      return missing(
-        "a node needs root, or what is listed as rootless; 'kubun up --name NAME --control-plane-only --simulated-nodes 1' does not",
-        sudoCommand,
-      );
-    },
-  },
-  ...nodeRules,
   {
     name: "TUN device",
     evaluate: ({ tunError }) => (tunError ? warning(tunProblem(tunError)) : ok("usable")),
@@ -39,26 +25,6 @@ const rules: readonly Rule<Facts>[] = [
         installed: ok("installed, for --runtime containerd"),
         absent: ok("not installed; the embedded runtime does not need it"),
       })[containerd],
-  },
-  {
-    name: "networks",
-    evaluate: ({ networks }) => {
-      if ("error" in networks) return missing(networks.error);
-      return ok(
-        [`pods ${networks.podCidr}, services ${networks.serviceCidr}`, ...networks.notes].join(
-          "; ",
-        ),
-      );
-    },
-  },
-  {
-    name: "port",
-    evaluate: ({ runningServerUrl, port: { wanted, usedBy } }) => {
-      if (runningServerUrl) return ok(`the cluster runs at ${runningServerUrl}`);
-      return usedBy
-        ? ok(`${usedBy} uses port ${wanted}; the apiserver gets the next free port`)
-        : ok(`${wanted} is free`);
-    },
   },
   {
     name: "firewall",
@@ -96,13 +62,6 @@ const rules: readonly Rule<Facts>[] = [
     },
   },
   {
-    name: "clock",
-    evaluate: ({ clockError }) =>
-      clockError
-        ? missing(clockError, "sudo timedatectl set-ntp true")
-        : ok("within the validity of the certificates"),
-  },
-  {
     name: "kubectl",
     evaluate: ({ kubectl, kubernetesVersion }) => {
       // kubectl may be one minor version older or newer than the cluster, by upstream's policy.
@@ -134,7 +93,7 @@ const rules: readonly Rule<Facts>[] = [
   {
     name: "Bun image",
     evaluate({ bunProblem, utilityError, missingInBunImage = [] }) {
-      if (bunProblem) return missing(bunProblem);
+      if (bunProblem) return warning(bunProblem);
       if (utilityError)
         return warning(
           `this machine's ls does not run in kubun.dev/bun (${utilityError}): pods that need utilities should use another image, such as oven/bun`,
@@ -146,7 +105,4 @@ const rules: readonly Rule<Facts>[] = [
   },
 ];
 
-export const evaluate = (facts: Facts): Check[] => [
-  ...applyRules(rules, facts),
-  ...(facts.rootless ?? []).map((check) => ({ ...check, name: "rootless" })),
-];
+export const evaluate = (facts: Facts): Check[] => applyRules(rules, facts);

@@ -12,7 +12,7 @@ const MIN_INODES = 1000;
 const IN_CONTAINER = "a container needs --privileged";
 export const WITHOUT_CGROUPS =
   "CPU, memory, huge page and process limits and CPU shares have no effect";
-const WITHOUT_LIMITS =
+export const WITHOUT_LIMITS =
   "To run pods without those limits, add --allow-unenforced-limits (for 'kubun kind', set KUBUN_ALLOW_UNENFORCED_LIMITS=1)";
 const ONLY_USERSPACE =
   "so kube-proxy can run only in userspace mode, and NetworkPolicies are refused without --allow-unenforced-policies";
@@ -24,7 +24,7 @@ const minMinorVersions: Readonly<Record<string, number>> = { runc: 1, crun: 4 };
 export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "programs",
-    evaluate: ({ missingPackages, installCommand, cniPluginsError }) => {
+    evaluate: ({ missingPackages, installCommand, willInstall, cniPluginsError }) => {
       if (cniPluginsError)
         return missing(
           `containerd cannot use the CNI plugins (${cniPluginsError}): install version 0.8 or later`,
@@ -32,7 +32,10 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
       if (missingPackages.length === 0) return ok("every program that a node runs is installed");
       const list = missingPackages.map((p) => `${p.name} is missing, which ${p.why}`).join("; ");
       return installCommand
-        ? missing(`${list}; 'kubun up' installs what is missing`, `sudo ${installCommand}`)
+        ? (willInstall ? warning : missing)(
+            `${list}; 'kubun up' installs what is missing`,
+            `sudo ${installCommand}`,
+          )
         : missing(list);
     },
   },
@@ -45,7 +48,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "overlayfs",
-    evaluate: ({ root, overlay, supportsDiskImage }) => {
+    evaluate: ({ root, overlay, supportsDiskImage, isTemporary }) => {
       if (overlay === undefined)
         return root ? ok("the data directory can hold container images") : notTested;
       if (!overlay.worksOnTmpfs)
@@ -55,7 +58,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
       const problem = "the file system of the data directory cannot hold an overlay";
       return supportsDiskImage
         ? ok(`${problem}, so images are stored in a disk image there`)
-        : warning(
+        : (isTemporary ? warning : missing)(
             `${problem}, so only a temporary cluster can start, with its images in memory: put --data-dir on a volume, or provide mkfs.ext4 and /dev/loop-control`,
           );
     },
@@ -64,7 +67,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
     name: "cgroups",
     evaluate: ({
       root,
-      cgroups: { version, controllers, error, areRequired, rootHasProcesses },
+      cgroups: { version, controllers, error, areRequired, rootHasProcesses, lacksHugetlb },
       isRootless,
       allowsUnenforcedLimits,
     }) => {
@@ -88,6 +91,10 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
       if (!controllers.includes("memory"))
         return unenforced(
           `cgroup v${version} has no memory controller, so memory limits have no effect: add cgroup_enable=memory to the kernel command line (/boot/firmware/cmdline.txt on a Raspberry Pi) and reboot`,
+        );
+      if (lacksHugetlb)
+        return unenforced(
+          `cgroup v${version} has no hugetlb controller, so limits of huge pages have no effect`,
         );
       if (!controllers.includes("pids"))
         return warning(

@@ -14,6 +14,7 @@ import { SHARED_DIR } from "../machine/changes.ts";
 import { supportsDiskImage } from "../machine/runtime-fs.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isRoot } from "../model/owner.ts";
+import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isRootless } from "../model/user.ts";
 import { findPackageManager } from "./package-managers.ts";
 import {
@@ -42,6 +43,10 @@ export interface NodeRequirements {
   /** Whether the user has asked for kube-proxy's userspace mode. */
   wantsUserspace?: boolean;
   allowsUnenforcedLimits?: boolean | undefined;
+  /** Whether the node will have sysctls of its own, in namespaces that this process is not in. */
+  isBeforeNamespaces?: boolean | undefined;
+  /** Whether a start will first install the missing packages. */
+  isBeforeInstallation?: boolean | undefined;
 }
 
 /** The results of the probes. An error field is undefined if its probe succeeded or was not run. */
@@ -56,6 +61,10 @@ export interface NodeFacts {
    * The command that installs the missing packages; undefined without a supported package manager.
    */
   installCommand?: string;
+  /** Whether a start will run that command. */
+  willInstall?: boolean | undefined;
+  /** Whether the cluster may keep its images in memory. */
+  isTemporary?: boolean;
   cniPluginsError?: string;
   namespacesError?: string;
   overlay?: OverlayFailure;
@@ -67,6 +76,8 @@ export interface NodeFacts {
     /** Only the embedded runtime can run containers without cgroups. */
     areRequired?: boolean;
     rootHasProcesses?: boolean;
+    /** Whether the machine has huge pages, and no controller for them. */
+    lacksHugetlb?: boolean;
   };
   /** Whether the user has chosen to run pods without the limits that the machine cannot enforce. */
   allowsUnenforcedLimits?: boolean | undefined;
@@ -98,6 +109,8 @@ function isFull(dir: string): boolean {
 const nearestDirectory = (path: string): string =>
   existsSync(path) && statSync(path).isDirectory() ? path : nearestDirectory(dirname(path));
 
+const hasHugePages = (): boolean => /^Hugetlb:\s+[1-9]/m.test(readText("/proc/meminfo") ?? "");
+
 const NO_NFTABLES = "the kernel has no nftables";
 
 type NftablesFacts = Pick<NodeFacts, "nftablesError" | "policyRulesError" | "missingExpressions">;
@@ -120,10 +133,8 @@ async function probeNftables(families: readonly Family[]): Promise<NftablesFacts
 }
 
 /** Runs all probes concurrently. */
-export async function gatherNodeFacts(
-  dir: DataDir,
-  { runtime, dualStack, hasOwnCni, wantsUserspace, allowsUnenforcedLimits }: NodeRequirements,
-): Promise<NodeFacts> {
+export async function gatherNodeFacts(dir: DataDir, needs: NodeRequirements): Promise<NodeFacts> {
+  const { runtime, dualStack, hasOwnCni, wantsUserspace, allowsUnenforcedLimits } = needs;
   const root = isRoot();
   const directory = nearestDirectory(dir.path);
   const missing = findMissingPackages(packagesOfNode(runtime, wantsUserspace));
@@ -146,6 +157,8 @@ export async function gatherNodeFacts(
     clusterExists: dir.read() !== undefined,
     missingPackages: missing.map(({ name, why }) => ({ name, why })),
     installCommand: manager && installCommand(manager, missing),
+    willInstall: root && needs.isBeforeInstallation,
+    isTemporary: isScratchCluster(dir.path),
     cniPluginsError,
     namespacesError,
     overlay,
@@ -157,15 +170,17 @@ export async function gatherNodeFacts(
       error: root ? cgroupsError() : undefined,
       areRequired: runtime !== "embedded",
       rootHasProcesses: isCgroupRootOccupied(),
+      lacksHugetlb: hasHugePages() && !hasController("hugetlb"),
     },
     allowsUnenforcedLimits,
     ociRuntime,
     ...nftables,
     hasOwnCni,
     bridgeNetfilter,
-    readOnlySysctls: root
-      ? probeSysctls({ ipv6: dualStack, nftables: !wantsUserspace && !nftables?.nftablesError })
-      : undefined,
+    readOnlySysctls:
+      root && !needs.isBeforeNamespaces
+        ? probeSysctls({ ipv6: dualStack, nftables: !wantsUserspace && !nftables?.nftablesError })
+        : undefined,
     selinuxEnforcing: readText("/sys/fs/selinux/enforce")?.trim() === "1",
     disk: { free: bavail * bsize, files: files > 0 ? ffree : undefined },
     runDirFull: isFull(nearestDirectory(SHARED_DIR)),

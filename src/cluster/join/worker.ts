@@ -40,7 +40,7 @@ import { recordPendingStart, saveSpec } from "../spec/save.ts";
 import { ApiMonitor } from "./api-monitor.ts";
 import { fetchNodeSettings } from "./discovery.ts";
 import type { NodeIdentity } from "./identity.ts";
-import { restartOnNewOpenings } from "./settings-watch.ts";
+import { restartOnNewSettings } from "./settings-watch.ts";
 import { ApiTunnel } from "./tunnel.ts";
 import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
@@ -279,7 +279,12 @@ export async function startWorker(
     reporter.observer = progress;
     const current = await withOfflineFallback(fetchNodeSettings(identity.agent), null);
     if (current) cluster = withSettings(cluster, current);
-    unwatchSettings = restartOnNewOpenings(identity.agent, cluster.worker.settings);
+    unwatchSettings = restartOnNewSettings({
+      api: identity.agent,
+      dataDir: dir.path,
+      applied: cluster.worker.settings,
+      hasSeveralServers: () => session.servers.pool.servers.length > 1,
+    });
     const started = run(reporter);
     const check = async (): Promise<boolean> => {
       await started;

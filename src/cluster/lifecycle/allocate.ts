@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isLinux } from "../../platform/system.ts";
 import { clustersToAvoid } from "../catalog/catalog.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
+import { ok } from "../doctor/finding.ts";
 import { choosePort } from "../machine/choose-port.ts";
 import { canListen, conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import {
@@ -23,6 +24,7 @@ import type { Owner } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 import { providerForStart, providerOf } from "../providers/choose.ts";
 import { changeOwner } from "./change-owner.ts";
+import type { Findings, Start } from "./start-request.ts";
 
 /**
  * Describes what holds a port, or returns undefined if it is free. `clusterId` is the caller's
@@ -92,12 +94,12 @@ export function checkPortChange(
  * @throws UsageError if a CIDR or port that was requested explicitly, or that cannot change, is in
  *   use
  */
-export function allocateCidrsAndPort(
+function allocateCidrsAndPort(
   dir: DataDir,
   stored: ClusterFile | undefined,
   spec: ResolvedSpec,
   request: SpecValues,
-): { spec: ResolvedSpec; notes: string[] } {
+): { spec: ResolvedSpec; networkNotes: string[]; portNotes: string[] } {
   const reserved = stored ? [] : clustersToAvoid();
   const provider = providerForStart(stored, spec);
   const { notes, ...networks } = provider.allocateCidrs({ stored, spec, request, reserved });
@@ -105,8 +107,25 @@ export function allocateCidrsAndPort(
   const { port, notes: portNotes } = allocatePort(dir, stored, spec, request, reserved);
   return {
     spec: { ...spec, ...networks, port },
-    notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...portNotes],
+    networkNotes: notes.length > 0 ? [notes.join("; ")] : [],
+    portNotes,
   };
+}
+
+export function checkAllocation({ dir, stored, spec, request, way }: Start, found: Findings): void {
+  // Separate components have a fixed port, which one of them may hold.
+  const wanted = way === "components" ? { ...spec, port: 0 } : spec;
+  const allocated = allocateCidrsAndPort(dir, stored, wanted, request);
+  const { networkNotes, portNotes } = allocated;
+  const { podCidr, serviceCidr, port } = allocated.spec;
+  found.spec = allocated.spec;
+  const networks = [`pods ${podCidr}, services ${serviceCidr}`, ...networkNotes];
+  const ownPort = isRunning(stored)
+    ? `the cluster runs at ${stored.server}`
+    : `${port || "any port"} is free`;
+  found.rows.push({ name: "networks", ...ok(networks.join("; ")) });
+  if (way !== "components") found.rows.push({ name: "port", ...ok(portNotes[0] ?? ownPort) });
+  found.notes.push(...networkNotes, ...portNotes);
 }
 
 /**
@@ -123,7 +142,8 @@ export function reserveCidrsAndPort(
 ): ResolvedSpec {
   using _ = lockNetworkAllocation();
   if (!stored && dir.read()) throw alreadyStartingError(dir);
-  const { spec, notes } = allocateCidrsAndPort(dir, stored, desired, request);
+  const { spec, networkNotes, portNotes } = allocateCidrsAndPort(dir, stored, desired, request);
+  const notes = [...networkNotes, ...portNotes];
   const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);
   const fixed = pickSpec(spec, ({ change }) => change !== "restart");
   const operation = { kind: "create", request: encodeValues(request) } as const;

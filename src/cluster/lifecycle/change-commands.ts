@@ -3,13 +3,12 @@ import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
-import { envVarOf, ifReadable } from "../../platform/process-table.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
-import { type DataDir, isRunning } from "../model/data-dir.ts";
+import type { DataDir } from "../model/data-dir.ts";
 import { checkNetwork } from "../model/network-choice.ts";
 import { clusterSelectorFlag, remedyLine } from "../model/remedy.ts";
-import { SERVICE_VARIABLE } from "../model/service-start.ts";
+import { isService } from "../model/service-variable.ts";
 import type { SettingKey, SpecValues } from "../model/spec.ts";
 import { isSameValue, specToValues } from "../model/spec-values.ts";
 import { namedClusterDir } from "../model/state-dir.ts";
@@ -67,9 +66,6 @@ function valuesOfReplacement(dir: DataDir, stored: ClusterFile, request: SpecVal
   }
   return difference(values, defaults);
 }
-
-const isService = (cluster: ClusterFile): boolean =>
-  isRunning(cluster) && Boolean(ifReadable(() => envVarOf(cluster.pid, SERVICE_VARIABLE)));
 
 const optionFlags = ({ kubeconfig, owner, verbosity }: LaunchOptions): string[] => [
   ...(kubeconfig ? [`--kubeconfig=${kubeconfig}`] : []),

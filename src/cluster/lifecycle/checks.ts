@@ -1,4 +1,4 @@
-// Preflight checks of a start. None of them changes the cluster, which may still be running.
+// The checks of decision.ts that read the settings and the data directory.
 
 import { existsSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -9,14 +9,11 @@ import { clusterFeatures, versionOf } from "../../components/model/features.ts";
 import { gateWarnings } from "../../components/model/gate-warnings.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { FORMAT } from "../../migrations/format.ts";
-import { readText } from "../../platform/files.ts";
 import { isLinux } from "../../platform/system.ts";
 import { checkKeyChange } from "../change/transaction.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { s3FileError } from "../credentials/s3-settings.ts";
 import { checkScaleDown } from "../deletion.ts";
-import type { NodeFacts } from "../doctor/node-facts.ts";
-import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import {
   clockBehindWarning,
@@ -26,24 +23,22 @@ import {
 } from "../machine/clock-check.ts";
 import { hostCidrOf } from "../machine/hosts/addresses.ts";
 import { faultsFile } from "../machine/hosts/faults.ts";
-import { conflictingListener, listeners } from "../machine/listeners.ts";
 import { chooseMtu } from "../machine/mtu.ts";
 import { isS3 } from "../model/backup-settings.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { withFlagRules } from "../model/distribution.ts";
-import { hasIPv6, isIPv6Only } from "../model/dual-stack.ts";
+import { isIPv6Only } from "../model/dual-stack.ts";
 import { checkLinux } from "../model/needs-linux.ts";
-import { checkNetwork } from "../model/network-choice.ts";
 import { isError, type Problem, preventsStart } from "../model/problems.ts";
 import { registryUsersOf } from "../model/registry-users.ts";
 import { remedy } from "../model/remedy.ts";
 import { readSourceUse } from "../model/source-use.ts";
 import {
-  type ClusterSpec,
   fieldPlaceholder,
   hasComponentArguments,
+  isAddonEnabled,
   type ResolvedSpec,
   type SettingKey,
   type SpecSettings,
@@ -52,14 +47,17 @@ import {
 import { specToValues } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { nameOrDirectory } from "../model/title.ts";
+import { checkUpgrade } from "../model/upgrade.ts";
 import { isInClusterNamespaces, isRoot, type Owner } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { providerOf } from "../providers/choose.ts";
-import { checkArguments } from "../spec/check.ts";
+import { unreadChangeWarnings } from "../spec/changes.ts";
+import { checkArguments, checkWritable } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { checkSavedFlags } from "../spec/saved-flags.ts";
 import { checkKubelets } from "./kubelet-settings.ts";
-import { chooseProxyMode, proxyModeInputs, requestedProxyMode } from "./proxy-mode.ts";
+import type { Findings, Start } from "./start-request.ts";
+import { fetchPeerVersions } from "./version.ts";
 
 /**
  * Throws a UsageError for a spec that this user, operating system or JavaScript runtime cannot
@@ -231,23 +229,37 @@ export async function checkSpecForAnyMachine(
   ];
 }
 
-/**
- * Installs a node's missing packages, and probes the machine. Returns undefined without a node.
- * @throws UsageError if the node could not run pods here
- */
-export async function prepareNode(dir: DataDir, spec: ClusterSpec): Promise<NodeFacts | undefined> {
-  const { runtime = "embedded" } = spec;
-  if (runtime === "none") return undefined;
-  const facts = await preflight(dir, {
-    runtime,
-    dualStack: hasIPv6(spec),
-    hasOwnCni: spec.network?.name === "none",
-    wantsUserspace: (await requestedProxyMode(dir, spec)) === "userspace",
-    allowsUnenforcedLimits: spec.allowUnenforcedLimits,
-  });
-  chooseProxyMode(await proxyModeInputs(dir, spec, facts));
-  await checkNetwork(spec);
-  return facts;
+export async function checkSettings(start: Start, { warnings }: Findings): Promise<void> {
+  const { dir, stored, spec, request } = start;
+  warnings.push(...(await checkSpec(dir, stored, spec, request)));
+  if (stored?.server) warnings.push(...unreadChangeWarnings(stored, spec));
+}
+
+export async function checkVersion({ dir, stored, request }: Start): Promise<void> {
+  if (!stored) return;
+  if (readMembership(dir))
+    await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
+  if (request.kubernetesVersion)
+    checkUpgrade(
+      versionOf(stored),
+      request.kubernetesVersion,
+      await fetchPeerVersions(dir, stored),
+    );
+}
+
+export async function checkManifests({ dir, spec }: Start): Promise<void> {
+  if (!spec.manifests || !isAddonEnabled(spec, "manifests")) return;
+  const { unreadableManifests } = await import("../addons/manifests.ts");
+  const problems = await unreadableManifests(resolve(dir.path, spec.manifests));
+  if (problems.length > 0)
+    throw new UsageError(`'up' would fail to apply the manifests:\n  ${problems.join("\n  ")}`);
+}
+
+/** Reads etcd's whole log, as etcd does at its start. */
+export async function checkStoreFiles({ dir, stored }: Start): Promise<void> {
+  if (!stored || isRunning(stored)) return;
+  const { checkDataDirFiles } = await import("../health/examine.ts");
+  throwIfProblem(checkDataDirFiles(dir, stored).find(preventsStart));
 }
 
 function throwIfProblem(found: Problem | undefined, state = ""): void {
@@ -261,12 +273,8 @@ function throwIfProblem(found: Problem | undefined, state = ""): void {
 export const checkDiskSpace = (dir: DataDir): void =>
   throwIfProblem(diskProblems(dir).find(isError));
 
-/** Checks the clock, the keys and etcd. Returns notes; throws a UsageError. */
-export async function checkData(
-  dir: DataDir,
-  stored: ClusterFile | undefined,
-  spec: ResolvedSpec,
-): Promise<string[]> {
+/** Checks the clock, the keys and etcd. */
+export async function checkData({ dir, stored, spec }: Start, { notes }: Findings): Promise<void> {
   const { etcd } = spec;
   const wrongClock = clockProblem(Date.now(), validitiesOf(dir.file("pki")));
   if (wrongClock) throw new UsageError(wrongClock);
@@ -282,31 +290,18 @@ export async function checkData(
     stored &&
     existsSync(faultsFile(stored)) &&
     `network faults are injected between hosts: ${remedy("hosts list")} shows them, ${remedy("hosts heal")} removes them`;
-  return [...moveNotes, faults, clockBehindWarning(Date.now(), installTime())].filter(
-    (note) => typeof note === "string",
-  );
+  const found = [...moveNotes, faults, clockBehindWarning(Date.now(), installTime())];
+  notes.push(...found.filter((note) => typeof note === "string"));
 }
 
 /** Throws a UsageError if a running cluster would not come back after it was stopped. */
-export async function checkRestartable(
-  dir: DataDir,
-  stored: ClusterFile,
-  spec: ResolvedSpec,
-): Promise<void> {
+export async function checkRestartable({ dir, replaced, kubeconfig }: Start): Promise<void> {
+  if (kubeconfig) checkWritable(kubeconfig);
   const state = `\nThe cluster ${nameOrDirectory(dir)} is still running, and was not changed.`;
   throwIfProblem(diskProblems(dir).find(isError), state);
-  const status = await fetchStatus(stored.runDir).catch(() => undefined);
+  const status = await fetchStatus(replaced!.runDir).catch(() => undefined);
   throwIfProblem(
     status?.problems?.find(({ code }) => code === "QuorumLost"),
     state,
   );
-  const port = spec.registry && spec.registryPort;
-  if (
-    port &&
-    port !== Number(readText(dir.file("registry/port"))) &&
-    conflictingListener(port, listeners(), false)
-  )
-    throw new SpecError(
-      `the registry's port ${port} is in use: choose another port with {registry.port}${state}`,
-    );
 }

@@ -1,7 +1,6 @@
 // Adds this machine to a cluster as a worker node, or starts that node again.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { familyOf } from "../../api/rules/ip.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import {
   resetServers,
@@ -11,17 +10,12 @@ import {
 import type { JoinToken } from "../credentials/tokens/text.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import type { JoinNodeOptions } from "../join/enroll.ts";
-import {
-  checkSameCluster,
-  enroll,
-  reenroll,
-  resolveNodeAddress,
-  storedOptions,
-} from "../join/enroll.ts";
+import { checkSameCluster, enroll, reenroll, storedOptions } from "../join/enroll.ts";
 import { tryDeregister } from "../join/leave.ts";
-import { isWorker, type WorkerFile } from "../join/worker-dir.ts";
+import { isWorker, type WorkerFile, withSettings } from "../join/worker-dir.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { MainProcess } from "../main-process.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { startRemedy } from "../model/remedy.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
@@ -31,18 +25,19 @@ import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import { deleteData } from "../purge.ts";
 import { resetLines } from "../spec/describe.ts";
 import { takeDown } from "../take-down.ts";
-import { prepareNode } from "./checks.ts";
-import { changesKubelet, checkKubeletArguments } from "./kubelet-settings.ts";
+import { Decision } from "./decision.ts";
 import { launch, resolveLocalSpec } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
-import { checkNodeArguments } from "./node-arguments.ts";
 import { recordProxyMode } from "./proxy-mode.ts";
+import type { Start } from "./start-request.ts";
 import { isRunningAndResponsive, readAfterStart } from "./version.ts";
 
-export interface JoinRequest extends LaunchOptions {
+export type JoinRequest = WorkerRequest & LaunchOptions;
+
+export interface WorkerRequest {
   dir: DataDir;
-  server: string | undefined;
-  token: JoinToken | undefined;
+  server?: string | undefined;
+  token?: JoinToken | undefined;
   /** Only the options that the user set. The others keep their values. */
   nodeOptions: JoinNodeOptions;
 }
@@ -71,20 +66,75 @@ const mainProcess = (
   onReady,
 });
 
-async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
-  const { dir, server, token, nodeOptions } = join;
+/** Throws a UsageError for a token or a server with which this machine cannot join. */
+async function firstJoinOf({ dir, server, token, nodeOptions }: WorkerRequest) {
   if (!server || !token)
     throw new UsageError(
       "a first join needs a URL and --token: 'kubun token create' on the control plane prints the line",
     );
   const discovery = await discover(server, token);
-  await checkNodeArguments(nodeOptions, discovery.settings);
-  if (nodeOptions.kubeletArgs?.length)
-    await checkKubeletArguments([discovery.settings, nodeOptions], discovery.settings);
-  const facts = await prepareNode(dir, {
-    ...discovery.settings,
+  const { settings } = discovery;
+  const spec = {
+    ...resolveLocalSpec(dir, undefined, {}),
+    ...settings,
     ...storedOptions(nodeOptions),
-  });
+  };
+  const start: Start = {
+    way: "worker",
+    dir,
+    stored: undefined,
+    spec,
+    request: nodeOptions,
+    joins: { server, settings },
+  };
+  return { server, token, discovery, start };
+}
+
+function restartOf(
+  { dir, server, token, nodeOptions }: WorkerRequest,
+  stored: WorkerFile,
+  runState?: "running",
+): Start {
+  if (token) checkSameCluster(stored, token);
+  // A --node-ip that equals the node's current address does not count as a changed setting.
+  const { nodeIp } = nodeOptions;
+  const saved = nodeIp === stored.worker.address ? { ...stored, nodeIp } : stored;
+  const spec = resolveLocalSpec(dir, saved, nodeOptions, runState);
+  const joins = { server: server ?? stored.server, settings: stored.worker.settings };
+  return { way: "worker", dir, stored, spec, request: nodeOptions, joins };
+}
+
+/** What `join` would decide once the node is stopped. */
+export async function previewJoin(join: WorkerRequest): Promise<Decision> {
+  const stored = join.dir.read();
+  if (stored && !isWorker(stored)) throw dataDirInUseError(join.dir);
+  const start = stored ? restartOf(join, stored) : (await firstJoinOf(join)).start;
+  return new Decision({ ...start, isPreview: true }).run();
+}
+
+async function decide(start: Start): Promise<Decision> {
+  const decision = await new Decision(start).run();
+  for (const warning of decision.warnings) process.stderr.write(`${warning}\n`);
+  decision.printRows();
+  return decision;
+}
+
+/**
+ * Records the cluster's new settings for the next start of a node that runs.
+ * @throws UsageError if the node could not start with them
+ */
+export async function acceptSettings(dir: DataDir, settings: ClusterSettings): Promise<void> {
+  const stored = withSettings(dir.read() as WorkerFile, settings);
+  const start = restartOf({ dir, nodeOptions: {} }, stored);
+  const { facts } = await decide(start);
+  dir.update((record) => withSettings(record as WorkerFile, settings));
+  await recordProxyMode(dir, start.spec, facts!);
+}
+
+async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
+  const { dir, nodeOptions } = join;
+  const { server, token, discovery, start } = await firstJoinOf(join);
+  const { facts } = await decide(start);
   const checklist = new Checklist();
   const { isNewNode } = await checklist
     .run("TLS bootstrap", () =>
@@ -138,19 +188,10 @@ async function restart(
   stored: WorkerFile,
   onReady: () => Promise<void>,
 ): Promise<number> {
-  const { dir, server = stored.server, token, nodeOptions } = join;
-  if (token) checkSameCluster(stored, token);
-  await checkNodeArguments(nodeOptions, stored.worker.settings);
+  const { dir, server = stored.server, token } = join;
   const isUp = await isRunningAndResponsive(stored);
-  // A --node-ip that equals the node's current address does not count as a changed setting.
-  const spec = resolveLocalSpec(
-    dir,
-    nodeOptions.nodeIp === stored.worker.address
-      ? { ...stored, nodeIp: nodeOptions.nodeIp }
-      : stored,
-    nodeOptions,
-    isUp ? "running" : undefined,
-  );
+  const start = restartOf(join, stored, isUp ? "running" : undefined);
+  const { spec } = start;
   const changesServer =
     server !== stored.server ||
     (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
@@ -164,12 +205,7 @@ async function restart(
     throw new UsageError(
       `the node runs in the foreground or as a service, with the server ${stored.server}: for a service, pass the URL to 'kubun install join'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );
-  const { settings } = stored.worker;
-  if (await changesKubelet(dir, stored, spec))
-    await checkKubeletArguments([settings, spec], settings);
-  const facts = await prepareNode(dir, spec);
-  if (nodeOptions.nodeIp)
-    await resolveNodeAddress(server, nodeOptions.nodeIp, familyOf(spec.podCidr));
+  const { facts } = await decide(start);
   if (changesServer) await switchServer(server, dir, stored);
   if (token) await reenroll(dir, { ...stored, server }, token);
   if (facts) await recordProxyMode(dir, spec, facts);

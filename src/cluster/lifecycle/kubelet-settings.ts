@@ -1,7 +1,8 @@
 // Checks the settings of this machine's kubelets before a start.
 import { withDefaults } from "../../api/options/settings.ts";
-import type { FeatureSpec } from "../../components/model/features.ts";
+import { type FeatureSpec, versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
+import type { KubeletSettings } from "../../kubelet/settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { withFlagRules } from "../model/distribution.ts";
 import {
@@ -10,6 +11,7 @@ import {
   hasNodeArguments,
   type SettingKey,
 } from "../model/spec.ts";
+import { isRoot } from "../model/user.ts";
 import { changedKeys } from "../spec/changes.ts";
 import { editedInputs } from "../spec/copies.ts";
 import type { NodeArguments } from "../spec/node-arguments.ts";
@@ -27,6 +29,14 @@ export const changesKubelet = async (
   changedKeys(stored, spec).some((key) => kubeletKeys.includes(key)) ||
   (await editedInputs({ kubeletArgs: spec.kubeletArgs }, dir)).length > 0;
 
+/** Throws for a setting that this machine cannot support. The node's check judges the limits. */
+async function checkSupport(settings: KubeletSettings): Promise<void> {
+  const { checkMachine } = await import("../../kubelet/check-machine.ts");
+  const { readMachineInfo } = await import("../../kubelet/node/machine.ts");
+  const machine = readMachineInfo(versionOf(settings));
+  checkMachine({ ...settings, allowUnenforcedLimits: true }, machine, { warn: ignoreWarning });
+}
+
 /** Throws a SpecError for expanded arguments that upstream's kubelet would refuse. */
 export async function checkKubeletArguments(
   layers: readonly NodeArguments[],
@@ -43,7 +53,10 @@ export async function checkKubeletArguments(
   args.push("image-credential-provider-config=");
   const { options } = await configureKubelet(args, await withFlagRules(cluster), ignoreWarning);
   try {
-    validateSettings(withDefaults(kubeletOptions, options));
+    const settings = withDefaults(kubeletOptions, options);
+    validateSettings(settings);
+    // A user's node gets its cgroups only in its namespaces.
+    if (isRoot()) await checkSupport({ ...settings, failSwapOn: options.failSwapOn ?? false });
   } catch (error) {
     throw new SpecError(`${fieldPlaceholder("kubeletArgs")}: ${(error as Error).message}`);
   }

@@ -6,6 +6,7 @@ import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import type { NodeFacts } from "../doctor/node-facts.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6, isIPv6Only } from "../model/dual-stack.ts";
 import { hasEnforcedPolicies, refusalToFallBack } from "../model/policy-record.ts";
@@ -50,8 +51,9 @@ export function chooseProxyMode(inputs: ProxyModeInputs): ProxyMode {
 export async function requestedProxyMode(
   dir: DataDir,
   spec: Pick<ClusterSpec, "proxyArgs" | "proxyConfig">,
+  cluster = dir.read()?.worker?.settings,
 ): Promise<ProxyMode | undefined> {
-  const shared = dir.read()?.worker?.settings.proxyArgs ?? [];
+  const shared = cluster?.proxyArgs ?? [];
   if (!spec.proxyArgs?.length && !spec.proxyConfig && shared.length === 0) return undefined;
   const { expandNodeArguments } = await import("../spec/node-arguments.ts");
   const { proxyModeOf } = await import("../../components/proxy/flags.ts");
@@ -65,9 +67,10 @@ export const proxyModeInputs = async (
   dir: DataDir,
   spec: ClusterSpec,
   facts: NetworkFacts,
+  cluster?: ClusterSettings,
 ): Promise<ProxyModeInputs> => ({
   facts,
-  requested: await requestedProxyMode(dir, spec),
+  requested: await requestedProxyMode(dir, spec, cluster),
   network: spec.network,
   hasEnforcedPolicies: hasEnforcedPolicies(dir),
   allowsUnenforcedPolicies: spec.allowUnenforcedPolicies === true,
@@ -83,7 +86,7 @@ async function warnWithoutEgress(spec: ClusterSpec, { id }: ClusterFile): Promis
 }
 
 /** Whether the API may have policies, which no file here records. */
-const mayHavePolicies = (cluster: ClusterFile): boolean =>
+export const mayHavePolicies = (cluster: ClusterFile): boolean =>
   cluster.proxyMode === "userspace"
     ? cluster.mustCheckPolicies === true || cluster.allowUnenforcedPolicies === true
     : cluster.server !== undefined ||

@@ -9,7 +9,7 @@ import { isProcessAlive } from "../../platform/process.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { hasBrokenComponent, preventsPods } from "../change/hand-over.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import { addKubeconfig, checkKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
+import { addKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
 import { versionProblems } from "../health/version.ts";
 import { failsStart, judge, waitUntilHealthy } from "../health/wait.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
@@ -29,21 +29,14 @@ import { withoutOperation } from "../model/transitions.ts";
 import { type Owner, sudoUser } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 import { providerForStart, providerOf } from "../providers/choose.ts";
-import { RefusedChange, unreadChangeWarnings } from "../spec/changes.ts";
-import { checkWritable } from "../spec/check.ts";
+import { RefusedChange } from "../spec/changes.ts";
 import { editedInputs } from "../spec/copies.ts";
 import { resetLines } from "../spec/describe.ts";
 import { mapSpecPaths, pathsOf } from "../spec/files.ts";
 import { checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
 import { withCommands } from "./change-commands.ts";
-import {
-  checkData,
-  checkPlatform,
-  checkRestartable,
-  checkSpec,
-  hostNetworkWarnings,
-  prepareNode,
-} from "./checks.ts";
+import { hostNetworkWarnings } from "./checks.ts";
+import { Decision } from "./decision.ts";
 import { chooseEdits, rejectFaultyEdits } from "./edits.ts";
 import { changesKubelet } from "./kubelet-settings.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
@@ -280,19 +273,6 @@ function preload(up: Resolved, spawned?: PreloadedProcess): PreloadedProcess | u
   return preloadDetached(dir, verbosityOf(up));
 }
 
-/** Returns notes. Call it where the nodes run. */
-async function checkCluster({
-  dir,
-  stored,
-  desired,
-  options,
-  replaced,
-}: Resolved): Promise<string[]> {
-  if (replaced && options.kubeconfig) checkWritable(options.kubeconfig);
-  if (replaced) await checkRestartable(dir, replaced, desired);
-  return checkData(dir, stored, desired);
-}
-
 /** What the start has to reach, or be undone. It depends on what worked before. */
 type Baseline = Pick<Change, "wasWorking"> & { mustStartPods: boolean };
 
@@ -360,40 +340,43 @@ async function replaceMainProcess(
   return code;
 }
 
-/** Returns the flags and files that restart a running cluster, and the warnings of a start. */
-async function checkRequest(up: Resolved): Promise<{ pending: string[]; warnings: string[] }> {
-  const { dir, options, stored, changes, desired } = up;
-  checkPlatform(desired, options.owner);
-  if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
-  const pending = await changesToApply(up);
-  if (up.running && pending.length === 0) return { pending, warnings: [] };
-  const warnings = await checkSpec(dir, stored, desired, changes);
-  if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
-  return { pending, warnings };
-}
-
-/** The functions named `check…` write nothing. */
+/** Decides first, and then acts. */
 async function tryUp(command: Command, spawned?: PreloadedProcess): Promise<number> {
   const up = await resolveCommand(command);
-  const { pending, warnings } = await checkRequest(up);
+  const { dir, stored, desired: spec, changes: request, replaced } = up;
+  const { owner, kubeconfig } = up.options;
+  const decision = new Decision({
+    way: "up",
+    dir,
+    stored,
+    spec,
+    request,
+    replaced,
+    owner,
+    kubeconfig,
+  });
+  await decision.run("request");
+  const pending = await changesToApply(up);
   if (up.running && pending.length === 0) return useRunning(up);
-  return (await delegate(up)) ?? start(up, pending, warnings, spawned);
+  (await decision.run("machine")).printRows();
+  return (await delegate(up)) ?? start(up, pending, decision, spawned);
 }
 
 async function start(
   up: Resolved,
   pending: readonly string[],
-  warnings: readonly string[],
+  decision: Decision,
   spawned: PreloadedProcess | undefined,
 ): Promise<number> {
   const { dir, options, report, stored, desired } = up;
-  warnings.forEach(report.warn);
-  if (stored) hostNetworkWarnings(stored, desired).forEach(report.warn);
-  const notes = await checkCluster(up);
+  if (stored) decision.warnings.push(...hostNetworkWarnings(stored, desired));
+  using preloaded = preload(up, spawned);
+  const { facts, notes } = await decision
+    .run("nodes")
+    .finally(() => decision.warnings.forEach(report.warn));
+  decision.printRows();
   const baseline = await baselineOf(up);
 
-  using preloaded = preload(up, spawned);
-  const facts = await prepareNode(dir, desired);
   const spec = reserve(up, stored, desired);
   if (stored?.server) notes.push(...resetLines(stored, desired));
   for (const note of notes) process.stdout.write(`${note}\n`);

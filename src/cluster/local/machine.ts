@@ -9,7 +9,7 @@ import { bridge, bridgeName } from "../../network/bridge.ts";
 import type { Guard } from "../../network/guard/guard.ts";
 import type { Component } from "../../platform/component.ts";
 import { serviceLink } from "../../proxy/userspace-names.ts";
-import { preflight } from "../doctor/preflight.ts";
+import type { NodeFacts } from "../doctor/node-facts.ts";
 import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
 import { checkNetworks } from "../machine/choose-networks.ts";
 import { cidrsUsedOnMachine } from "../machine/claims.ts";
@@ -69,18 +69,16 @@ function keptHostCidr(stored: ClusterFile): string {
 }
 
 /** Checks the machine, and gives the node its address. Each of the node's components calls it. */
-export async function prepareMachine(local: LocalPart): Promise<void> {
+export async function prepareMachine(
+  local: LocalPart,
+  check: () => Promise<NodeFacts>,
+): Promise<void> {
   const { dir, index } = local;
   mkdirSync(dir.file("node"), { recursive: true, mode: 0o700 });
   using _ = await lockDirectory(dir.file("node"));
   const hasLink = (name: string): boolean => existsSync(procFile(`net/ipv4/conf/${name}`));
   if (!hasLink(bridgeName(local.cluster.id))) {
-    const facts = await preflight(dir, {
-      runtime: "embedded",
-      dualStack: false,
-      hasOwnCni: false,
-      wantsUserspace: false,
-    });
+    const facts = await check();
     reserveNetworks(local);
     if (facts.overlay) enableRuntimeFs(dir);
   }

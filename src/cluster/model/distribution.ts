@@ -41,6 +41,8 @@ interface SettingsRules {
   isFileOnlyFlag(component: ComponentFlags, flag: string): boolean;
   /** Throws for a change that would have no effect on the running cluster. */
   checkChange(dir: DataDir, stored: ClusterFile, desired: ClusterSpec): Promise<void>;
+  /** Throws a UsageError for files of the nodes with which a component would not start. */
+  checkFiles(dir: DataDir, stored: ClusterFile): Promise<void>;
   /** Whether components read this file of the user's itself, so that its copy may be behind. */
   isReadInPlace(file: string): boolean;
 }

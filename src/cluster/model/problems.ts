@@ -2,7 +2,7 @@
 
 import { UNINITIALIZED_TAINT } from "../../api/rules/well-known.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { remedy, startRemedy } from "./remedy.ts";
+import { remedy, startRemedy, upgradeRemedy } from "./remedy.ts";
 
 export interface ProblemKind {
   /** An error makes the cluster not ready. A warning does not. */
@@ -216,8 +216,7 @@ export const problemKinds = {
   OtherKubunVersion: {
     severity: "warning",
     message: (what, version) => `${what} runs kubun ${version}, not this version`,
-    remedy: () =>
-      `to use this version, run ${remedy("down")} and ${startRemedy()}; for a system service, repeat its install command`,
+    remedy: () => `to use this version, ${upgradeRemedy()}`,
   },
   TwoEtcdMembers: {
     severity: "warning",

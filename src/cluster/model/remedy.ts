@@ -11,6 +11,7 @@ import { which } from "../../platform/runtime/which.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { type ClusterFile, roleOf } from "./cluster-file.ts";
 import { VERSION_VARIABLE } from "./default-version.ts";
+import { isService } from "./service-variable.ts";
 import { namedClusterDir, stateDirs, tryReadJson } from "./state-dir.ts";
 import { isRealRoot, sudoUser } from "./user.ts";
 
@@ -138,6 +139,20 @@ export function startRemedy(subject: TargetCluster | undefined = current): strin
   const cluster = subject && storedCluster(subject);
   if (cluster?.hasSeparateComponents) return `'${commandLine(["apiserver"], false)}'`;
   return remedy(roleOf(cluster) === "first" ? "up --detach" : "join --detach", subject);
+}
+
+/** The steps of docs/upgrade.md that restart a running cluster, or a machine's part of one. */
+export function upgradeRemedy(subject: TargetCluster | undefined = current): string {
+  const cluster = subject && storedCluster(subject);
+  if (cluster?.hasSeparateComponents) return "restart each component in its terminal";
+  const withSudo = needsSudo("install", cluster);
+  if (cluster && isService(cluster)) return `run '${commandLine(["install"], withSudo)}'`;
+  // Unlike `down`, this leaves the pods running.
+  const stop =
+    cluster?.pid && roleOf(cluster) !== "first"
+      ? `'${withSudo ? "sudo " : ""}kill ${cluster.pid}'`
+      : remedy("down", subject);
+  return `run ${stop} and ${startRemedy(subject)}`;
 }
 
 /** The command that stops another cluster that conflicts with this one. */

@@ -4,9 +4,6 @@ import { isProcessAlive, type ProcessId } from "../../platform/process.ts";
 import { type Problem, problem } from "./problems.ts";
 import { tryReadJson } from "./state-dir.ts";
 
-/** Set by the units of `kubun install`. */
-export const SERVICE_VARIABLE = "KUBUN_SERVICE";
-
 /** Names the process of `kubun install` while that starts services. */
 export const INSTALLER_FILE = "/run/kubun-installer.json";
 

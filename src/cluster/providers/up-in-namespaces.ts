@@ -1,66 +1,27 @@
 // `kubun up` for an ordinary user, or with isolated nodes: creates the cluster's namespaces, and
 // continues in them.
 import { existsSync } from "node:fs";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { userKubeconfigs } from "../credentials/kubeconfig/user-config.ts";
-import { renderChecks } from "../doctor/finding.ts";
-import { checkNamespaces, checkSudoHelps, installNodePackages } from "../doctor/no-containers.ts";
-import { isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
-import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "../doctor/rootless.ts";
-import { probeTun, tunProblem } from "../doctor/tun.ts";
+import { checkNamespaces } from "../doctor/no-containers.ts";
 import { freePort } from "../machine/choose-port.ts";
 import { hostCidrOf, hostNetwork } from "../machine/hosts/addresses.ts";
 import {
   canUseNamespaces,
   createNamespaces,
-  namespacesExist,
   removeNamespaces,
   runInNamespaces,
 } from "../machine/namespaces/namespaces.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
-import { boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
-import type { ResolvedSpec } from "../model/spec.ts";
-import { needsRoot } from "../model/sudo.ts";
 import { isRoot } from "../model/user.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { pathsOf } from "../spec/files.ts";
 import type { PendingUp } from "./provider.ts";
 
 const USAGE_EXIT_CODE = 2;
-
-/** Throws UsageError, before anything is created, for what this user cannot start here. */
-function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): void {
-  const needsRootError = (what: string) => needsRoot(`${what} needs root`);
-  if (spec.runtime === "containerd" || spec.runtime === "external")
-    throw needsRootError("a container runtime other than the embedded one");
-  if (spec.etcd) throw needsRootError("a node with an external etcd");
-  if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes))
-    throw needsRootError("a node on one address of this machine");
-  if (stored && namespacesExist(stored)) return;
-  const facts = gatherRootlessFacts(packagesByRuntime.embedded);
-  const problems = rootlessProblems(facts);
-  const warnings = rootlessWarnings(facts);
-  if (problems.length === 0) return void process.stdout.write(renderChecks(warnings));
-  checkSudoHelps();
-  // With the warnings, so that an administrator is needed only once.
-  const list = renderChecks([...problems, ...warnings]);
-  throw needsRoot(
-    `a node needs root for containers and their networks. For pods that are only simulated, add --control-plane-only --simulated-nodes 1.\nTo run a node without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
-  );
-}
-
-/** Throws UsageError if the network helper could not start. */
-async function checkTun(): Promise<void> {
-  const code = probeTun();
-  if (!code) return;
-  // Where no container can run, the device would not help.
-  await checkNamespaces();
-  throw new UsageError(tunProblem(code));
-}
 
 /**
  * Chooses the CIDRs and the port outside the namespaces, where the host's routes and listening
@@ -126,14 +87,7 @@ async function cleanUpFailedStart(dir: DataDir, isNew: boolean): Promise<void> {
 export async function upInNamespaces(up: PendingUp): Promise<number> {
   const { dir, spec, request } = up;
   const stored = dir.read();
-  if (isRoot())
-    await installNodePackages([
-      ...packagesByRuntime[spec.runtime === "containerd" ? "containerd" : "embedded"],
-      ...isolationPackages,
-    ]);
-  else checkRootless(spec, stored);
   const needsNewNamespaces = !stored || !canUseNamespaces(stored);
-  if (needsNewNamespaces && isRoot()) await checkTun();
   // Inside the namespaces, a busy port of the machine would show only after the control plane has
   // started, and perhaps upgraded.
   if (!needsNewNamespaces) up.checkPortChange(stored);

@@ -29,7 +29,7 @@ import { preloadProcess } from "./preload.ts";
 import type { PreparedMachine, StartupContext } from "./start.ts";
 
 /** As in kind, only the machine's side of the API server's port varies. */
-const API_SERVER_PORT = 6443;
+export const API_SERVER_PORT = 6443;
 
 const addressOf = (cluster: ClusterFile, net: HostNetwork, index: number): string =>
   index === 0 ? firstNodeAddress(cluster) : net.address(index);

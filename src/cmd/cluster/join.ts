@@ -1,14 +1,15 @@
 // `kubun join`: adds this machine to another machine's cluster, as a worker node or a control
 // plane.
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isRemoval } from "../../api/options/list-edit.ts";
 import { checkNotMissing } from "../../cluster/catalog/missing.ts";
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
 import type { JoinNodeOptions } from "../../cluster/join/enroll.ts";
-import { joinWorker } from "../../cluster/lifecycle/join-worker.ts";
+import type { Decision } from "../../cluster/lifecycle/decision.ts";
+import { acceptSettings, joinWorker, previewJoin } from "../../cluster/lifecycle/join-worker.ts";
 import { runDetached } from "../../cluster/lifecycle/launch.ts";
 import { expandArguments } from "../../cluster/lifecycle/node-arguments.ts";
 import { editSavedLists } from "../../cluster/lifecycle/saved-lists.ts";
@@ -61,7 +62,10 @@ const flags = {
   ),
   runtime: choice(["embedded", "containerd"], "embedded", "container runtime that kubun starts"),
   detach: bool(false, "run the node in the background, and return when it is ready"),
+  "dry-run": bool(false, "only check that the node could start"),
   v: verbosity,
+  // A node that runs passes the cluster's new settings on standard input.
+  "accept-settings": { ...bool(false, ""), hidden: true },
   // --detach sets this for the background process.
   "detached-child": { ...bool(false, ""), hidden: true },
 };
@@ -92,6 +96,20 @@ async function nodeOptionsOf(source: FlagSource, dir: DataDir): Promise<JoinNode
   return { ...given, ...(await editSavedLists(dir, stored, edits)) } as JoinNodeOptions;
 }
 
+/** What `join` would decide with these flags, which are those of a command line or a service. */
+export async function previewFlags(source: FlagSource, dir: DataDir): Promise<Decision> {
+  const { server, token } = source.values as { server?: string; token?: string };
+  const nodeOptions = await nodeOptionsOf(source, dir);
+  if (roleOf(dir.read()) === "control-plane")
+    return (await import("../../cluster/lifecycle/preview.ts")).previewUp(dir, nodeOptions);
+  return previewJoin({
+    dir,
+    nodeOptions,
+    server: server === undefined ? undefined : parseServer(server),
+    token: token === undefined ? undefined : parseToken(token),
+  });
+}
+
 export default command({
   name: "join",
   usage: "[URL]",
@@ -120,6 +138,7 @@ export default command({
     const dir = new DataDir(values["data-dir"] ?? join(stateDir(), "join"));
     setTargetCluster(dir);
     if (values["detached-child"]) return runDetached("join", dir.path, values.v);
+    if (values["accept-settings"]) return acceptSettings(dir, JSON.parse(readFileSync(0, "utf8")));
     if (url !== (values.server ?? url))
       throw new UsageError(
         `--server ${values.server} and the argument ${url} name different servers`,
@@ -130,6 +149,15 @@ export default command({
     delete process.env.KUBUN_TOKEN;
     const token = text === undefined ? undefined : parseToken(text);
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
+    if (values["dry-run"]) {
+      checkNotMissing(dir.path);
+      const decision = await previewFlags(
+        { values: { ...values, server: url, token: text }, given },
+        dir,
+      );
+      const line = `This kubun can start the node in ${dir.path}.`;
+      return (await import("./up/dry-run.ts")).printDecision(decision, [line]);
+    }
     await waitForMachine(dir.path);
     if (!existsSync(dir.path)) checkNotMissing(dir.path);
     if (!isServiceComingBack(dir.path)) await values.lock!.take(dir, { creates: true });

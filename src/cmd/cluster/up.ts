@@ -125,8 +125,8 @@ export default command({
         kubeconfig,
         listEdits,
       };
-      const work = isDryRun ? (await import("./up/dry-run.ts")).dryRun : up;
-      return work(dir, named, options, reporter);
+      if (isDryRun) return (await import("./up/dry-run.ts")).dryRun(dir, named, options);
+      return up(dir, named, options, reporter);
     });
   },
   adjustServiceFlags: async (texts) => (await import("./up/service.ts")).flagsForService(texts),

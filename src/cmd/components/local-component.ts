@@ -1,6 +1,8 @@
 // Runs a component as a part of the local cluster: see cluster/local/.
 
+import type { NodeFacts } from "../../cluster/doctor/node-facts.ts";
 import {
+  changeCluster,
   type LocalCluster,
   type LocalPart,
   openLocalCluster,
@@ -46,6 +48,18 @@ function firstLine({ dir, cluster }: LocalCluster, { part }: Request): string {
   return `Using the local cluster at ${cluster.server}, from ${dir.path}.`;
 }
 
+async function checkNode({ dir, part }: LocalPart, { values }: ParsedFlags): Promise<NodeFacts> {
+  const { decideComponents } = await import("../../cluster/lifecycle/preview.ts");
+  // Only the kubelet enforces limits.
+  const allowUnenforcedLimits = part !== "kubelet" || values["allow-unenforced-limits"] === true;
+  const decision = await decideComponents(dir, { hasNode: true, allowUnenforcedLimits });
+  decision.printRows();
+  // `doctor` takes the last choice for the next.
+  if (part === "kubelet")
+    await changeCluster(dir, () => ({ allowUnenforcedLimits: allowUnenforcedLimits || undefined }));
+  return decision.facts!;
+}
+
 export async function runLocalComponent(
   request: Request,
   ownCommand: AnyCommand,
@@ -70,7 +84,9 @@ export async function runLocalComponent(
   using _ = await register(local, loopbackPorts(local), runningComponents);
   if (isOnNode) setDefaultUmask();
   if (isOnNode && !isOnHost) {
-    await (await import("../../cluster/local/machine.ts")).prepareMachine(local);
+    await (await import("../../cluster/local/machine.ts")).prepareMachine(local, () =>
+      checkNode(local, parsed),
+    );
     if (index > 0) enterHost(local);
   }
   const run: RunPart = (command = ownCommand, extra = {}) => {

@@ -10,6 +10,7 @@ import { WORKER_TOKEN_MESSAGE } from "../../cluster/control-plane/machines/bundl
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
 import { installPackages, packagesByCommand } from "../../cluster/doctor/packages.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
+import type { Decision } from "../../cluster/lifecycle/decision.ts";
 import {
   copyDenoProgram,
   isInstalledProgram,
@@ -46,7 +47,14 @@ import { isDeno } from "../../platform/runtime/name.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { installedDataDir, parseRawFlags, settingsText } from "../cluster/install/settings-file.ts";
-import { adoptedCluster, checkService, withEarlierItems } from "../cluster/up/service.ts";
+import { printDecision } from "../cluster/up/dry-run.ts";
+import { reporter } from "../cluster/up/report.ts";
+import {
+  adoptedCluster,
+  checkLaterService,
+  decideUpService,
+  withEarlierItems,
+} from "../cluster/up/service.ts";
 import { copySelf } from "../executable/compile.ts";
 import type { CommandLock } from "../model/cluster-lock.ts";
 import { type FlagSource, readFlags, withConfigFlag } from "../model/flag-file.ts";
@@ -121,10 +129,7 @@ export async function newSettings(
     throw new UsageError(
       "--detach cannot be used for a service, which systemd or OpenRC supervises",
     );
-  if (flags.has("dry-run"))
-    throw new UsageError(
-      "--dry-run cannot be used for a service: run 'kubun up --name NAME --dry-run' first",
-    );
+  flags.delete("dry-run");
   const defaults = defaultsOf(name, root);
   const adopted = name === "up" && root === "" ? await adoptedCluster(flags) : undefined;
   if (adopted) flags.set("data-dir", [adopted.path]);
@@ -175,7 +180,33 @@ function checkJoinFlags(flags: FlagSource): void {
   if (isControlPlane && parsedToken && !parsedToken.key) throw new UsageError(WORKER_TOKEN_MESSAGE);
 }
 
-/** Throws a UsageError, before anything is changed, for a service that would not start. */
+const decideUnit = async (
+  name: string,
+  flags: FlagSource,
+  dir: DataDir,
+  isPreview: boolean,
+): Promise<Decision> =>
+  name === "up"
+    ? decideUpService(flags, dir, isPreview)
+    : (await import("../cluster/join.ts")).previewFlags(flags, dir);
+
+/** The previews of the installed services that run a cluster or a node, by their directories. */
+export async function installedPreviews(): Promise<Map<string, () => Promise<Decision>>> {
+  const previews = new Map<string, () => Promise<Decision>>();
+  for (const service of services.filter(({ name }) => commandsWithDataDir.includes(name))) {
+    if (!existsSync(settingsFileOf(service.name))) continue;
+    const dir = new DataDir(await installedDataDir("", service.name));
+    previews.set(dir.path, async () =>
+      decideUnit(service.name, await parseSettings("", service, undefined), dir, true),
+    );
+  }
+  return previews;
+}
+
+/**
+ * Throws a UsageError, before anything is changed, for a service that would not start.
+ * @param lock undefined for a dry run
+ */
 export async function planUnit(
   root: string,
   service: Service,
@@ -192,11 +223,21 @@ export async function planUnit(
   const flags = await parseSettings(root, service, settings);
   const dataDir = dataDirOf(name, flags);
   const dir = new DataDir(underRoot(root, dataDir));
-  if (shouldStart) await lock!.take(dir);
+  if (shouldStart) await lock?.take(dir);
   if (shouldStart) checkNotMissing(dir.path);
   if (shouldStart && settings) await checkSameDirectory(name, dir);
-  if (name === "up") await checkService(flags, dir, shouldStart);
   if (name === "join") checkJoinFlags(flags);
+  if (!shouldStart && name === "up") await checkLaterService(flags, dir);
+  // The server of a first join may come up later.
+  if (shouldStart && (name === "up" || dir.read() || !lock)) {
+    const decision = await decideUnit(name, flags, dir, !lock);
+    if (!lock) printDecision(decision, [`This kubun can start ${unitNameOf(name)}.`]);
+    else {
+      decision.throwRefusals();
+      [...decision.warnings, ...decision.notes].forEach(reporter.warn);
+      decision.printRows();
+    }
+  }
   return { ...service, settings, shouldStart, dataDir, dir: shouldStart ? dir : undefined };
 }
 
@@ -256,15 +297,17 @@ export default command({
   flags: {
     root: rootFlag,
     init: initFlag,
+    "dry-run": bool(false, "only check that the services could start"),
     start: bool(true, "start or restart the service now; pods keep running during a restart"),
   },
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: true,
   validArgs: () =>
     services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
-  async run({ root, init: initName, start, lock }, words) {
+  async run({ root, init: initName, start, lock, "dry-run": hasDryRunFlag }, words) {
+    const isDryRun = hasDryRunFlag || words.some((word) => /^--dry-run(=true)?$/.test(word));
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
-    using _ = lockInstallation(root);
+    using _ = isDryRun ? undefined : lockInstallation(root);
     // A strict umask would prevent other users from running the program, and the cluster's owner
     // from reading the kubeconfig.
     setDefaultUmask();
@@ -284,8 +327,10 @@ export default command({
       const settings =
         service === requested?.service ? await newSettings(root, requested) : undefined;
       const isChanged = !requested || settings !== undefined || !isInstalledProgram();
-      units.push(await planUnit(root, service, settings, root === "" && start && isChanged, lock));
+      const shouldStart = root === "" && start && isChanged;
+      units.push(await planUnit(root, service, settings, shouldStart, isDryRun ? undefined : lock));
     }
+    if (isDryRun) return;
     if (requested && root === "") installPackages(packagesByCommand[requested.service.name] ?? []);
     const cluster = units.find(({ name }) => name === "up");
     const isNew = cluster?.dir?.read() === undefined;

@@ -54,6 +54,24 @@ function takeTls(
   return pair && { ...pair, ...limits, ...(clientCa && { clientCa, requireClientCert: true }) };
 }
 
+const ONLY_THESE = "only the directory, the ports and TLS of the built-in etcd can be changed";
+
+/** The added flags that have not been taken. Throws a UsageError for a restriction among them. */
+function ignoredFlagsOf(args: ManifestArguments): string[] {
+  const flags = args.rest.filter((each) => !args.isUsual(each)).map(flagOf);
+  const refused = flags.find((flag) => ETCD_RESTRICTION.test(flag));
+  if (refused) throw new UsageError(`--${refused} is not supported: ${ONLY_THESE}`);
+  return flags;
+}
+
+/** The checks of `serveEtcdPorts` that read no file of the node. */
+export function checkEtcdArguments(args: ManifestArguments): void {
+  takeDataDir(args);
+  takeEtcdTls(args);
+  for (const flag of ["listen-client-urls", "listen-metrics-urls"]) takeUrls(args, flag);
+  ignoredFlagsOf(args);
+}
+
 export interface EtcdPortsOptions {
   store: Store;
   /** False for a member of a larger cluster, which has opened its client port itself. */
@@ -81,11 +99,7 @@ export async function serveEtcdPorts(
   const name = args.take("name") ?? "default";
   if (!tls && clientUrls.some(({ isSecure }) => isSecure))
     throw new UsageError("an https URL in --listen-client-urls needs --cert-file and --key-file");
-  const reason = "only the directory, the ports and TLS of the built-in etcd can be changed";
-  for (const flag of args.rest.filter((each) => !args.isUsual(each)).map(flagOf)) {
-    if (ETCD_RESTRICTION.test(flag)) throw new UsageError(`--${flag} is not supported: ${reason}`);
-    log.warn(`--${flag} is ignored: ${reason}`);
-  }
+  for (const flag of ignoredFlagsOf(args)) log.warn(`--${flag} is ignored: ${ONLY_THESE}`);
 
   const [{ serveEtcd }, { serveHealth }] = await Promise.all([
     import("../../store/server/server.ts"),

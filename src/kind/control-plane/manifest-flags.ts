@@ -169,3 +169,18 @@ export async function readManifestFlags<N extends OpenedName>(
   for (const argument of args.rest) log.info(`FLAG: --${argument}`, undefined, 2);
   return resolveFlags(definition, { values, given });
 }
+
+/** Like `readManifestFlags`, outside the node, so without the added flags that name its files. */
+export async function checkManifestFlags(source: ManifestSource): Promise<void> {
+  const { name, args } = source;
+  const namesPath = (argument: string): boolean => {
+    let hasPath = false;
+    mapPaths(tableOf(name), [argument], (path) => {
+      hasPath = true;
+      return path;
+    });
+    return hasPath;
+  };
+  args.drop((argument) => !args.isUsual(argument) && namesPath(argument));
+  await readManifestFlags(source);
+}

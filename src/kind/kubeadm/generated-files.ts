@@ -79,6 +79,15 @@ export function editedFiles(root: string, ledgerDir: string): string[] {
   });
 }
 
+/**
+ * Like `editedFiles`, for one file.
+ * @param ledgerDir where this process finds the ledger
+ */
+export function isEditedText(ledgerDir: string, path: string, text: string): boolean {
+  const entry = readLedger(join(ledgerDir, LEDGER))[path];
+  return entry !== undefined && !isGenerated(text, entry);
+}
+
 function writeUnlessMounted(path: string, text: string, mode: number): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o755 });

@@ -25,13 +25,22 @@ const corrected = (text: string): string =>
       Number(min) > Number(max) ? start + max : line,
     );
 
+const FORMAT = 11;
+
+/** The data of the ConfigMap as a start leaves it. The Corefile can import the other keys. */
+export const convertedCorefiles = (
+  data: Record<string, string>,
+  format = 0,
+): Record<string, string> =>
+  format < FORMAT
+    ? Object.fromEntries(Object.entries(data).map(([key, text]) => [key, corrected(text)]))
+    : data;
+
 export const corefile: ObjectMigration = {
-  format: 11,
+  format: FORMAT,
   run: (objects) =>
-    objects.update<core.ConfigMap>("configmaps/kube-system/coredns", ({ data, ...configMap }) => {
-      if (!data) return undefined;
-      // The Corefile can import the other keys.
-      const files = Object.entries(data).map(([key, text]) => [key, corrected(text)]);
-      return { ...configMap, data: Object.fromEntries(files) };
-    }),
+    objects.update<core.ConfigMap>(
+      "configmaps/kube-system/coredns",
+      ({ data, ...configMap }) => data && { ...configMap, data: convertedCorefiles(data) },
+    ),
 };

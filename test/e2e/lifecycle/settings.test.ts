@@ -367,7 +367,7 @@ test("up names the machines that a change does not reach", async () => {
     await (await network.host(name!)).sh(`${line.trim()} --detach`);
   }
   const output = await first.sh("kubun up --kubelet-arg max-pods=77 2>&1");
-  expect(output).toContain("does not reach the worker machines (worker)");
+  expect(output).not.toContain("worker machines");
   expect(output).toContain("does not reach the other control plane machines (second)");
   expect(await first.sh("kubun up -v 2 2>&1")).not.toContain("does not reach");
 });

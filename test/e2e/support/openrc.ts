@@ -18,10 +18,13 @@ tar -C "$1" -c --exclude rc-cgroup.sh --exclude init.d --exclude share bin etc l
 (cd /run/openrc; mkdir starting started stopping inactive wasinactive failed hotplugged daemons options exclusive scheduled tmp)
 echo default >/run/openrc/softlevel`;
 
+/** The command that gives the machine on which it runs OpenRC, in mounts of its own. */
+export const installOpenRc = (): string[] => ["sh", "-ec", PREPARE, "sh", openRcFiles()];
+
 /** A machine on which services can be installed without a trace on this one. */
 export async function bootWithOpenRc(): Promise<OwnMachine> {
   const machine = await OwnMachine.boot();
-  await machine.ok(["sh", "-ec", PREPARE, "sh", openRcFiles()]).catch(async (error: unknown) => {
+  await machine.ok(installOpenRc()).catch(async (error: unknown) => {
     await machine[Symbol.asyncDispose]();
     throw error;
   });

@@ -140,3 +140,9 @@ export async function releaseExecutable(commit: string): Promise<string> {
   });
   return join(dir, "kubun");
 }
+
+/** The commits of the releases whose used clusters meet each refusal, and go back after an upgrade. */
+export const usedReleases: Readonly<Record<string, string>> = {
+  "0.9.0": "161a5c696",
+  "0.10.0": "4705edf15",
+};

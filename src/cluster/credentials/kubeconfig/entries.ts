@@ -55,7 +55,9 @@ export class KubeconfigDocument {
     const yaml = await import("../../../api/config/syntax-tree.ts");
     const { document, error } = yaml.parseTree(text, "preserving");
     const invalidFileError = (why: string) =>
-      new UsageError(`${file} is not a kubeconfig, and was not changed: ${why}`);
+      new UsageError(
+        `${file} is not a kubeconfig, and was not changed: ${why}; correct it, or choose another file`,
+      );
     if (error) throw invalidFileError(`line ${error.line}: ${error.message}`);
     if (document.contents && !yaml.isMap(document.contents))
       throw invalidFileError("its top level is not a mapping");

@@ -11,10 +11,10 @@ import { readTextFile } from "../../../platform/text-file.ts";
 import {
   isInstallerRunning,
   rejectionWarning,
-  SERVICE_VARIABLE,
   type ServiceStart,
   service,
 } from "../../model/service-start.ts";
+import { SERVICE_VARIABLE } from "../../model/service-variable.ts";
 import { withAbsoluteReferences } from "../../spec/copies.ts";
 import { workingCopiesOf } from "./service.ts";
 

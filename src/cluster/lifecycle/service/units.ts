@@ -1,6 +1,6 @@
 // The texts of systemd's units and OpenRC's scripts.
 
-import { SERVICE_VARIABLE } from "../../model/service-start.ts";
+import { SERVICE_VARIABLE } from "../../model/service-variable.ts";
 import type { Service } from "./service.ts";
 import {
   GENERATED_MARKER,

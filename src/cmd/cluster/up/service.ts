@@ -2,10 +2,8 @@
 import { resolve } from "node:path";
 import { combineEdits, type ListEdit } from "../../../api/options/list-edit.ts";
 import { checkServiceSpec } from "../../../cluster/lifecycle/checks.ts";
-import {
-  checkLaterServiceStart,
-  checkServiceStart,
-} from "../../../cluster/lifecycle/service/checks.ts";
+import type { Decision } from "../../../cluster/lifecycle/decision.ts";
+import { checkLaterServiceStart, decideService } from "../../../cluster/lifecycle/preview.ts";
 import { workingDirOf } from "../../../cluster/lifecycle/service/service.ts";
 import type { DataDir } from "../../../cluster/model/data-dir.ts";
 import { settingRows } from "../../../cluster/model/spec.ts";
@@ -14,7 +12,7 @@ import { absolutePath } from "../../../cluster/model/stored-path.ts";
 import { flagOf } from "../../../cluster/spec/changes.ts";
 import { mapSpecPaths } from "../../../cluster/spec/files.ts";
 import { isEditedKey, itemsOf } from "../../../cluster/spec/lists.ts";
-import { clusterToStart } from "../../model/find-cluster.ts";
+import { clusterToInspect, clusterToStart } from "../../model/find-cluster.ts";
 import type { FlagSource } from "../../model/flag-file.ts";
 import type { RawFlagValues } from "../../model/flags.ts";
 import { editFlag } from "./list-flags.ts";
@@ -82,26 +80,30 @@ export async function adoptedCluster(texts: RawFlagValues): Promise<DataDir | un
   return dir.read() && dir;
 }
 
-/**
- * Throws a UsageError for the flags of a settings file that `up` would refuse.
- *
- * @param startsNow false if the service starts later, perhaps on another machine, so that this
- *   machine is not checked
- */
-export function checkService(
-  flagSource: FlagSource,
-  dataDir: DataDir,
-  startsNow: boolean,
-): Promise<void> {
-  return withSpecValues(
+/** Throws a UsageError for flags that `up` would refuse on any machine. */
+export const checkLaterService = (flagSource: FlagSource, dataDir: DataDir): Promise<void> =>
+  withSpecValues(
     flagSource,
     async (request) => {
       checkServiceSpec(request);
-      if (!startsNow)
-        return (await checkLaterServiceStart(dataDir, request)).forEach(reporter.warn);
-      const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir.path });
-      (await checkServiceStart(dir, withName(request, name))).forEach(reporter.warn);
+      (await checkLaterServiceStart(dataDir, request)).forEach(reporter.warn);
     },
     workingDirOf("up"),
   );
-}
+
+/** The decision for the flags of a settings file. Unless it is a preview, a refusal throws. */
+export const decideUpService = (
+  flagSource: FlagSource,
+  dataDir: DataDir,
+  isPreview: boolean,
+): Promise<Decision> =>
+  withSpecValues(
+    flagSource,
+    (request) => {
+      checkServiceSpec(request);
+      const select = isPreview ? clusterToInspect : clusterToStart;
+      const { dir, name } = select({ name: request.name, "data-dir": dataDir.path });
+      return decideService(dir, withName(request, name), isPreview);
+    },
+    workingDirOf("up"),
+  );

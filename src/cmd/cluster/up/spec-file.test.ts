@@ -17,7 +17,7 @@ import { parseRawFlags, settingsText } from "../install/settings-file.ts";
 import up from "../up.ts";
 import { allFlags } from "./flags.ts";
 import { withSpecValues } from "./request.ts";
-import { checkService, flagsForService } from "./service.ts";
+import { checkLaterService, flagsForService } from "./service.ts";
 import { readSpecFile } from "./spec-file.ts";
 
 chooseDistributionsBy(async () => kubunDistribution);
@@ -199,7 +199,7 @@ test("a service gets absolute paths in arguments, and none that up would refuse"
   expect(saved.get("kubelet-arg")).toEqual([`pod-manifest-path=${resolve("pods")}`, "max-pods=5"]);
   const file = save(`${HEAD}apiServer: { args: { secure-port: 1 } }\n`);
   await expect(
-    checkService(parseFlags(up, [`--config=${file}`]), new DataDir(join(dir, "data")), false),
+    checkLaterService(parseFlags(up, [`--config=${file}`]), new DataDir(join(dir, "data"))),
   ).rejects.toThrow(`${file}:3: apiServer.args: --secure-port=1 is not supported`);
 });
 

@@ -1,0 +1,362 @@
+// What makes each check of a start refuse, and how a user follows what it prints.
+import type { CheckName } from "../../../../src/cluster/lifecycle/decision.ts";
+import { root } from "../tools.ts";
+import type { WayName } from "./ways.ts";
+
+export interface Case {
+  title: string;
+  /** The ways that are refused. */
+  refuses: readonly WayName[];
+  /** Set for a state of the machine, under which the other ways are tried too, and must start. */
+  isCrossed?: true;
+  /** Only a cluster that this release has created is refused. */
+  release?: "0.9.0";
+  /** Flags of the cluster's creation. */
+  created?: string;
+  /** Scripts while the cluster runs: with kubectl, as its user, and as root. */
+  objects?: string;
+  running?: string;
+  /** As root, once the cluster is stopped, unless it `staysUp`. */
+  fault?: string;
+  staysUp?: true;
+  /** Flags of the refused start, of which `doctor` knows nothing. */
+  flags?: string;
+  /** Whether the start goes on, so that the user can repair the cluster, and then fails. */
+  startsAnyway?: true;
+  refusal: RegExp;
+  remedy: Remedy;
+}
+
+/** Each pattern must match what was printed. */
+export interface Remedy {
+  /** The first group of each match is a command, which is run as it is. */
+  commands?: RegExp;
+  /** The first group of each match is added to the start, in place of the refused flags. */
+  flags?: RegExp;
+  /** Advice in words, and root's script that follows it. */
+  words?: [advice: RegExp, script: string];
+}
+
+const byUp = ["named", "rootless", "kind"] as const;
+const clusters = [...byUp, "service"] as const;
+
+const LINES = /^ +(\S*kubun .*)$/gm;
+const SAVED_FLAG = /remove it with (--[\w-]+ [\w-]+-)/g;
+
+const editRecord = (change: string): string =>
+  `${process.execPath} -e 'const file = Bun.file(process.argv[1]); const record = await file.json(); ${change}; await Bun.write(file, JSON.stringify(record))' $DIR/cluster.json`;
+
+const listen = (port: number): string =>
+  `${process.execPath} -e 'Bun.listen({ hostname: "0.0.0.0", port: ${port}, socket: { data() {} } }); await Bun.write("listens", "")' >/dev/null 2>&1 </dev/null &
+  until [ -e listens ]; do sleep 0.05; done`;
+
+const ONLY_OWN_NAMESPACE = `kubectl apply -f - <<END
+---
+{ apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: { name: own }, spec: { podSelector: {}, ingress: [{ from: [{ podSelector: {} }] }] } }
+END`;
+
+export const HELLO = `kubectl apply -f ${root}/examples/hello; kubectl rollout status deployment/hello --timeout=3m`;
+
+const withoutPolicies = { flags: /do without them by (--allow-unenforced-policies)/g };
+
+const staticPodFlag = {
+  title: "a static pod has a restriction that kubun lacks",
+  refuses: ["kind"],
+  running: `kubun hosts exec --name dev dev-control-plane -- sed -i 's/^\\( *\\)- kube-apiserver$/&\\n\\1- --max-connection-bytes-per-sec=1000000/' /etc/kubernetes/manifests/kube-apiserver.yaml`,
+  startsAnyway: true,
+  refusal: /kube-apiserver\.yaml: .*max-connection-bytes-per-sec/,
+  remedy: { commands: LINES },
+} satisfies Case;
+
+const invalidCorefile = {
+  title: "the Corefile is invalid",
+  refuses: ["named", "rootless", "service"],
+  objects: `kubectl -n kube-system create configmap coredns --dry-run=client -o yaml --from-literal 'Corefile=.:53 {
+    kubernetes cluster.local
+    cache -1
+  }' | kubectl apply -f -`,
+  fault: "rm -f $DIR/corefile.json",
+  refusal: /the Corefile in the ConfigMap coredns of kube-system is invalid/,
+  remedy: { commands: /'(\S*kubun [^']*)'/g },
+} satisfies Case;
+
+/** The type has a key for each check, so that none is added without a case. */
+export const cases: Record<CheckName, readonly Case[]> = {
+  access: [
+    {
+      title: "the record says that root runs it",
+      refuses: ["rootless"],
+      fault: editRecord("record.owner = { uid: 4321, gid: 4321 }"),
+      refusal: /this cluster runs as root/,
+      remedy: { words: [/sudo/, editRecord("delete record.owner")] },
+    },
+  ],
+  platform: [
+    {
+      title: "a user names an owner",
+      refuses: ["rootless"],
+      flags: "--owner 1:1",
+      refusal: /--owner needs root/,
+      remedy: {
+        words: [/use sudo with another --name/, "kubun up --name other --detach --owner 1:1"],
+      },
+    },
+  ],
+  service: [
+    {
+      title: "a service has isolated nodes",
+      refuses: ["service"],
+      flags: "--isolate-nodes",
+      refusal: /cannot be a system service/,
+      remedy: {
+        words: [/kubun up --name NAME --detach/, "kubun up --name other --detach --isolate-nodes"],
+      },
+    },
+  ],
+  kubeconfig: [
+    {
+      title: "the kubeconfig is another file",
+      refuses: clusters,
+      fault:
+        "mkdir -m 777 /run/user-files; echo '[' >/run/user-files/config; chmod 666 /run/user-files/config",
+      flags: "--kubeconfig /run/user-files/config",
+      refusal: /user-files\/config/,
+      remedy: { words: [/correct it, or choose another file/, "rm /run/user-files/config"] },
+    },
+  ],
+  format: [
+    {
+      title: "a newer kubun has converted it",
+      refuses: [...clusters, "worker", "components"],
+      fault: `cp $DIR/cluster.json record; ${editRecord("record.format = 999")}`,
+      refusal: /written by a newer version of kubun/,
+      remedy: { words: [/use that version/, "cat record >$DIR/cluster.json"] },
+    },
+  ],
+  version: [
+    {
+      title: "the version is older",
+      refuses: clusters,
+      flags: "--kubernetes-version 1.33",
+      refusal: /1\.33/,
+      remedy: { words: [/downgrade|older/, ""] },
+    },
+  ],
+  settings: [
+    {
+      title: "the manifests are missing",
+      refuses: clusters,
+      flags: "--manifests /run/manifests",
+      refusal: /no such directory/,
+      remedy: { words: [/create it/, "mkdir /run/manifests"], flags: /(--manifests \S+):/g },
+    },
+    {
+      title: "a saved flag is invalid",
+      refuses: ["named", "rootless", "service"],
+      release: "0.9.0",
+      created: "--kubelet-arg runtime-request-timeout=300",
+      refusal: /has saved runtime-request-timeout/,
+      remedy: { flags: SAVED_FLAG },
+    },
+  ],
+  arguments: [
+    {
+      title: "a worker's saved flag is invalid",
+      refuses: ["worker"],
+      fault: editRecord('record.kubeletArgs = ["runtime-request-timeout=300"]'),
+      refusal: /has saved runtime-request-timeout/,
+      remedy: { flags: SAVED_FLAG },
+    },
+    {
+      title: "a worker was joined with a flag that is now invalid",
+      refuses: ["worker"],
+      release: "0.9.0",
+      created: "--kubelet-arg runtime-request-timeout=300",
+      refusal: /has saved runtime-request-timeout/,
+      remedy: { flags: SAVED_FLAG },
+    },
+  ],
+  join: [
+    {
+      title: "the node's address is another machine's",
+      refuses: ["worker"],
+      flags: "--node-ip 198.19.0.250",
+      refusal: /no interface of this machine has this IPv4 address/,
+      remedy: { words: [/--node-ip/, ""] },
+    },
+  ],
+  rootless: [
+    {
+      title: "only root can open the TUN device",
+      refuses: ["rootless"],
+      isCrossed: true,
+      fault: "chmod 600 /dev/net/tun",
+      refusal: /cannot open \/dev\/net\/tun/,
+      remedy: { commands: /→ (sudo chmod .*)$/gm },
+    },
+    {
+      title: "other machines are let into a rootless cluster",
+      refuses: ["rootless"],
+      flags: "--allow-from 198.19.0.0/24",
+      refusal: /--allow-from needs root/,
+      remedy: {
+        words: [/needs root/, "kubun up --name other --detach --allow-from 198.19.0.0/24"],
+      },
+    },
+  ],
+  isolation: [
+    {
+      title: "the machine has no TUN device",
+      refuses: ["rootless", "kind"],
+      isCrossed: true,
+      fault: "rm /dev/net/tun",
+      refusal: /cannot open \/dev\/net\/tun/,
+      remedy: { words: [/\/dev\/net\/tun/, "mknod -m 666 /dev/net/tun c 10 200"] },
+    },
+  ],
+  ports: [
+    {
+      title: "the registry's port is in use",
+      refuses: clusters,
+      fault: listen(5999),
+      flags: "--registry --registry-port 5999",
+      refusal: /the registry's port 5999 is in use/,
+      remedy: { words: [/choose another port with --registry-port/, ""] },
+    },
+  ],
+  restart: [
+    {
+      title: "the disk of a running cluster is full",
+      refuses: ["named", "kind", "service"],
+      staysUp: true,
+      fault:
+        "mount -o remount,size=$(($(df -k --output=used /var/lib | tail -1) + 4096))k /var/lib",
+      flags: "--tls-san a.example",
+      refusal: /DiskFull.*\n.*still running/,
+      remedy: { words: [/free|delete/, "mount -o remount,size=8g /var/lib"] },
+    },
+  ],
+  data: [
+    {
+      title: "the service account key is damaged",
+      refuses: clusters,
+      fault: "cp $DIR/pki/sa.key sa.key; echo damaged >$DIR/pki/sa.key",
+      refusal: /ServiceAccountKeyDamaged/,
+      remedy: { words: [/restore/, "cat sa.key >$DIR/pki/sa.key"] },
+    },
+  ],
+  etcd: [
+    {
+      title: "etcd's log is damaged",
+      refuses: byUp,
+      fault:
+        "for file in $DIR/etcd/wal/*.wal; do :; done; printf damaged-damaged | dd of=$file bs=1 seek=20000 conv=notrunc 2>&1",
+      startsAnyway: true,
+      refusal: /damaged|checksum/,
+      remedy: { commands: /'(\S*kubun etcd repair[^']*)'/g },
+    },
+  ],
+  node: [
+    {
+      title: "the cgroups are read-only",
+      refuses: ["named", "kind", "service", "worker", "components"],
+      fault:
+        "for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do mount -o remount,bind,ro $top; done",
+      refusal: /cannot create a cgroup/,
+      remedy: { flags: /add (--allow-unenforced-limits)/g },
+    },
+    {
+      title: "the user has no cgroup",
+      refuses: ["rootless"],
+      running: "echo 'unset KUBUN_CGROUP' >environment",
+      refusal: /pods of this user get no cgroups/,
+      remedy: { flags: /add (--allow-unenforced-limits)/g },
+    },
+  ],
+  "kube-proxy": [
+    {
+      title: "a cluster with policies is to do without nftables",
+      refuses: ["named", "rootless", "service", "worker"],
+      objects: ONLY_OWN_NAMESPACE,
+      running: "until [ -e $DIR/node/policies-enforced ]; do sleep 0.1; done",
+      flags: "--proxy-arg proxy-mode=userspace",
+      refusal: /has enforced network policies/,
+      remedy: { flags: /do without them by (--allow-unenforced-policies)/g },
+    },
+  ],
+  policies: [
+    {
+      title: "only the objects show the policies",
+      refuses: ["named", "rootless", "service", "worker"],
+      objects: ONLY_OWN_NAMESPACE,
+      fault: `rm -f $DIR/node/policies-enforced; ${editRecord('record.proxyArgs = ["proxy-mode=userspace"]')}`,
+      refusal: /has network policies, such as \S*default\/own/,
+      remedy: withoutPolicies,
+    },
+    {
+      title: "policies were accepted in the userspace mode",
+      refuses: ["named", "rootless", "service"],
+      release: "0.9.0",
+      created: "--proxy-arg proxy-mode=userspace",
+      objects: ONLY_OWN_NAMESPACE,
+      refusal: /has network policies, such as \S*default\/own/,
+      remedy: withoutPolicies,
+    },
+  ],
+  "pod network": [
+    {
+      title: "Flannel's udp backend has no TUN device",
+      refuses: ["named", "service"],
+      created: "--network flannel --flannel-backend udp",
+      fault: "rm /dev/net/tun",
+      refusal: /--network flannel --flannel-backend udp: /,
+      remedy: { words: [/tun/, "mknod -m 666 /dev/net/tun c 10 200"] },
+    },
+  ],
+  networks: [
+    {
+      title: "the API server's port is in use",
+      refuses: clusters,
+      fault: listen(7443),
+      flags: "--port 7443",
+      refusal: /--port 7443 is in use/,
+      remedy: { words: [/such as 7444/, ""] },
+    },
+  ],
+  "other machines": [
+    {
+      title: "a cluster with Flannel and another machine gets a second node",
+      refuses: ["named", "service"],
+      created: "--network flannel",
+      objects: `echo '{"apiVersion":"v1","kind":"Node","metadata":{"name":"far","labels":{"kubun.dev/machine":"far"}}}' | kubectl create -f -`,
+      flags: "--nodes 2",
+      refusal: /either other machines or the network namespaces/,
+      remedy: { words: [/the default network can have both/, ""] },
+    },
+  ],
+  Corefile: [invalidCorefile],
+  Ingresses: [
+    {
+      title: "a policy would cut the Ingress off",
+      refuses: ["named", "rootless", "service"],
+      release: "0.9.0",
+      objects: `${HELLO}; kubectl create ingress hello --rule='hello.localhost/*=hello:80'; ${ONLY_OWN_NAMESPACE}`,
+      refusal: /the Ingress default\/hello to the Service hello/,
+      remedy: { commands: LINES },
+    },
+  ],
+  "static pods": [staticPodFlag],
+  manifests: [
+    {
+      title: "a manifest is invalid",
+      refuses: byUp,
+      running: "mkdir $HOME/manifests; kubun up --name dev --detach --manifests $HOME/manifests",
+      fault: "echo 'a: [' >$USER_HOME/manifests/bad.yaml",
+      startsAnyway: true,
+      refusal: /bad\.yaml/,
+      remedy: {
+        words: [/bad\.yaml/, "rm $USER_HOME/manifests/bad.yaml"],
+      },
+    },
+  ],
+};
