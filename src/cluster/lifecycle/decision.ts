@@ -22,6 +22,7 @@ import {
   checkVersion,
 } from "./checks.ts";
 import {
+  checkFirewall,
   checkHostPorts,
   checkIsolation,
   checkJoin,
@@ -70,6 +71,13 @@ const isWorker: Condition = ({ way }) => way === "worker";
 const isCluster: Condition = ({ way }) => way === "up" || way === "service";
 const servesPods: Condition = (start) => isCluster(start) && hasNode(start);
 const isIsolated: Condition = ({ spec }) => Boolean(spec.isolateNodes) && !isInClusterNamespaces();
+/** A cluster in namespaces of its own is closed by them. */
+const needsGuard: Condition = (start) =>
+  hasNode(start) &&
+  start.way !== "components" &&
+  isRoot() &&
+  !start.spec.isolateNodes &&
+  !isInClusterNamespaces();
 const isConversion: Condition = ({ stored }) => stored !== undefined && stored.format < FORMAT;
 /** The start finds this out itself, while it resolves or reserves. */
 const isAhead: Condition = (start) => Boolean(start.isPreview) || start.way === "service";
@@ -112,6 +120,7 @@ const startChecks = {
     checkProxyMode,
   ),
   policies: check("nodes", (start) => hasNode(start) && start.way !== "components", checkPolicies),
+  firewall: check("nodes", needsGuard, checkFirewall),
   "pod network": check(
     "nodes",
     (start) => hasNode(start) && isRoot(),

@@ -154,3 +154,16 @@ export async function checkProxyMode(
 ): Promise<void> {
   if (facts) chooseProxyMode(await proxyModeInputs(dir, spec, facts, joins?.settings));
 }
+
+/** In the nftables mode, the node's check has tested the firewall. */
+export async function checkFirewall(
+  { dir, spec, joins }: Start,
+  findings: Findings,
+): Promise<void> {
+  const { facts, refusals } = findings;
+  if (!facts || refusals.some(({ check }) => check === "kube-proxy")) return;
+  const proxyMode = chooseProxyMode(await proxyModeInputs(dir, spec, facts, joins?.settings));
+  if (proxyMode === "nftables") return;
+  const { chooseBackend } = await import("../machine/guard.ts");
+  await chooseBackend({ ...spec, proxyMode }, hasIPv6(spec) ? ["IPv4", "IPv6"] : ["IPv4"], true);
+}

@@ -27,7 +27,7 @@ const known: Readonly<Record<string, [count: number, cover: Cover]>> = {
   "cluster/addons/images.ts": [3, "ports"],
   "cluster/machine/choose-networks.ts": [4, "networks"],
   "cluster/machine/choose-port.ts": [1, "networks"],
-  "cluster/machine/guard.ts": [2, "node"],
+  "cluster/machine/guard.ts": [2, "firewall"],
   "cluster/machine/hosts/hosts.ts": [2, "no start: the commands of hosts"],
   "cluster/machine/mtu.ts": [1, "settings"],
   "cluster/machine/runtime-fs.ts": [1, "node"],

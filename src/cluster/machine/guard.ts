@@ -66,7 +66,7 @@ export const newGuard = (host: GuardedHost): Guard =>
   new Guard({ clusterId: host.id, name: guardTable(host), runDir: host.runDir, originalSettings });
 
 /** Throws a UsageError if the kernel has no firewall, unless the user has chosen to do without. */
-async function chooseBackend(
+export async function chooseBackend(
   cluster: Pick<ClusterFile, "proxyMode" | "allowUnenforcedPolicies">,
   families: readonly Family[],
   hasNode: boolean,

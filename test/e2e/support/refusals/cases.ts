@@ -303,6 +303,16 @@ export const cases: Record<CheckName, readonly Case[]> = {
       remedy: withoutPolicies,
     },
   ],
+  firewall: [
+    {
+      title: "the kernel has neither nftables nor iptables",
+      refuses: ["named", "worker"],
+      running: `echo 'kubun() { ${process.execPath} ${root}/test/e2e/support/without-nftables.ts kubun "$@"; }' >environment`,
+      fault: "mount --bind /bin/false $(readlink -f $(command -v iptables-legacy))",
+      refusal: /neither nftables nor legacy iptables works here/,
+      remedy: { flags: /accept that with (--allow-unenforced-policies)/g },
+    },
+  ],
   "pod network": [
     {
       title: "Flannel's udp backend has no TUN device",
