@@ -1,40 +1,30 @@
 /** @jsxImportSource preact */
 
 import { render } from "preact";
-import { useEffect, useState } from "preact/hooks";
-import { NO_SESSION } from "../protocol.ts";
-import {
-  type ApiError,
-  redeemSignInCode,
-  sendJson,
-  signOut,
-  token,
-  UNAUTHORIZED,
-} from "./client/api.ts";
+import { credentials } from "./client/api.ts";
 import { cluster, loadClusterFacts } from "./client/cluster.ts";
 import { discover } from "./client/discover.ts";
+import { onStorage, session, signInWithToken, signOut, startSession } from "./client/session.ts";
+import { useSharedState } from "./client/shared.ts";
 import { Frame, startInReadableNamespace, startLink } from "./frame.tsx";
 import { KindsProvider } from "./kinds-provider.tsx";
 import { clusterTitle } from "./model/cluster-title.ts";
 import type { Kind } from "./model/kind.ts";
-import { SignIn, type SignInProps } from "./sign-in.tsx";
+import { SignIn } from "./sign-in.tsx";
 import { drafts, terminals } from "./ui/open-work.ts";
 
-interface Session {
-  user: string;
-  kinds: readonly Kind[];
+let kinds: readonly Kind[] = [];
+
+async function loadTitle(): Promise<void> {
+  await loadClusterFacts();
+  document.title = `${clusterTitle(cluster.name)} · kubun`;
 }
 
-async function loadSession(): Promise<Session> {
-  const review = { apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" };
-  const { status } = await sendJson<{ status: { userInfo: { username: string } } }>(
-    "POST",
-    "/apis/authentication.k8s.io/v1/selfsubjectreviews",
-    review,
-  );
-  const session = { user: status.userInfo.username, kinds: await discover() };
-  await startInReadableNamespace(session.user, session.kinds);
-  return session;
+async function prepare(user: string): Promise<void> {
+  // The server may have been down when the page was loaded.
+  if (session.value) await loadTitle();
+  kinds = await discover();
+  await startInReadableNamespace(user, kinds);
 }
 
 /**
@@ -47,21 +37,24 @@ function consumeSignInCode(): string | undefined {
   return code;
 }
 
-function SignedIn({
-  session: { user, kinds },
-  onSignOut,
-}: {
-  session: Session;
-  onSignOut(): void;
-}) {
+function confirmAndSignOut(): void {
+  if (drafts.value.size === 0 || confirm("Discard your unsaved edits and sign out?"))
+    void signOut();
+}
+
+function App() {
+  const state = useSharedState(session);
+  if (!state) return null;
+  if (!("user" in state))
+    return <SignIn onSignIn={(token) => signInWithToken(token, prepare)} {...state} />;
   return (
     <KindsProvider initialKinds={kinds}>
       <Frame>
-        <span class="user" title={user}>
-          {user.replace(/^system:serviceaccount:/, "")}
+        <span class="user" title={state.user}>
+          {state.user.replace(/^system:serviceaccount:/, "")}
         </span>
-        {token.get() && (
-          <button type="button" class="leave" onClick={onSignOut}>
+        {credentials.token && (
+          <button type="button" class="leave" onClick={confirmAndSignOut}>
             Sign out
           </button>
         )}
@@ -70,67 +63,26 @@ function SignedIn({
   );
 }
 
-/** Why the user must sign in. */
-function signInReason(
-  { code, reason, message }: ApiError,
-  hadToken: boolean,
-): Omit<SignInProps, "onSignIn"> {
-  if (reason === NO_SESSION)
-    return { isLocal: true, problem: hadToken ? "The session has expired." : undefined };
-  if (!hadToken && (code === 401 || code === 403)) return {};
-  return { problem: code === 401 ? "The token is not valid, or has expired." : message };
-}
-
-function App() {
-  const [state, setState] = useState<Session | Omit<SignInProps, "onSignIn">>();
-  const isSignedIn = state !== undefined && "user" in state;
-
-  const signIn = async (enteredToken?: string) => {
-    if (enteredToken !== undefined) token.set(enteredToken);
-    const code = consumeSignInCode();
-    await loadClusterFacts();
-    document.title = `${clusterTitle(cluster.name)} · kubun`;
-    // An already used link is not an error while its session is still valid.
-    const linkProblem =
-      code && (await redeemSignInCode(code).catch((error: ApiError) => error.message));
-    try {
-      setState(await loadSession());
-    } catch (error) {
-      const reason = signInReason(error as ApiError, token.get() !== null);
-      if ((error as ApiError).code === 401) token.clear();
-      setState({ ...reason, problem: linkProblem || reason.problem });
-    }
-  };
-
-  useEffect(() => {
-    void signIn();
-    // A new link that is pasted into an open tab changes only the fragment.
-    addEventListener("hashchange", () => location.hash.startsWith("#code=") && location.reload());
-  }, []);
-  useEffect(() => {
-    const check = () => void signIn();
-    if (isSignedIn) addEventListener(UNAUTHORIZED, check, { once: true });
-    return () => removeEventListener(UNAUTHORIZED, check);
-  }, [state]);
-
-  const confirmAndSignOut = async () => {
-    if (drafts.value.size > 0 && !confirm("Discard your unsaved edits and sign out?")) return;
-    drafts.set(new Map());
-    for (const { close } of terminals.value.values()) close?.();
-    await signOut();
-    await signIn();
-  };
-
-  if (!state) return null;
-  return "user" in state ? (
-    <SignedIn session={state} onSignOut={confirmAndSignOut} />
-  ) : (
-    <SignIn onSignIn={signIn} {...state} />
-  );
-}
-
+let isSignedIn = false;
+session.subscribe((state) => {
+  const hasEnded = isSignedIn;
+  isSignedIn = state !== undefined && "user" in state;
+  if (!hasEnded) return;
+  drafts.set(new Map());
+  for (const { close } of terminals.value.values()) close?.();
+  // The route and the title name what the user was looking at, and a terminal's route opens one.
+  history.replaceState(null, "", "#/");
+  document.title = `${clusterTitle(cluster.name)} · kubun`;
+});
+addEventListener("storage", onStorage);
+// A page that returns from the browser's cache has missed those events.
+addEventListener("pageshow", onStorage);
 addEventListener("beforeunload", (event) => drafts.value.size > 0 && event.preventDefault());
+// A new link that is pasted into an open tab changes only the fragment.
+addEventListener("hashchange", () => location.hash.startsWith("#code=") && location.reload());
 
 const root = document.querySelector("#app")!;
 root.replaceChildren();
 render(<App />, root);
+const code = consumeSignInCode();
+void loadTitle().then(() => startSession(prepare, code));

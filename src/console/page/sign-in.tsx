@@ -2,16 +2,14 @@
 
 import { useState } from "preact/hooks";
 import { cluster } from "./client/cluster.ts";
+import type { SignedOut } from "./client/session.ts";
 import { Icon } from "./ui/icons.tsx";
 
-export interface SignInProps {
+interface Props extends SignedOut {
   onSignIn(token: string): Promise<void>;
-  problem?: string;
-  /** The page is served by `kubun console`, which accepts only its own links. */
-  isLocal?: boolean;
 }
 
-export function SignIn({ onSignIn, problem: refusal, isLocal }: SignInProps) {
+export function SignIn({ onSignIn, problem: refusal, isLocal, isWaiting }: Props) {
   const [value, setValue] = useState("");
   const [busy, setBusy] = useState(false);
   // A browser cannot put such a character in a header.
@@ -40,7 +38,7 @@ export function SignIn({ onSignIn, problem: refusal, isLocal }: SignInProps) {
           {problem}
         </p>
       )}
-      {isLocal ? (
+      {isWaiting ? null : isLocal ? (
         <p>
           To sign in, press Enter in the terminal where <code>kubun console</code> is running, and
           open the link that it prints.

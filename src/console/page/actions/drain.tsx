@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { plural } from "../../../platform/plural.ts";
-import { type ApiError, getJson, pause } from "../client/api.ts";
+import { type ApiError, getJson, isOutage, pause } from "../client/api.ts";
 import { list, useLoaded } from "../client/objects.ts";
 import { create, patch } from "../client/write.ts";
 import { type DrainOptions, drainStep } from "../model/drain-plan.ts";
@@ -19,11 +19,8 @@ import { Confirm } from "./dialog.tsx";
 const EVICTION_RETRY = 5000;
 const DELETION_POLL = 1000;
 
-/**
- * 429 means that a PodDisruptionBudget blocks the eviction. The other codes mean that an API server
- * is down or was replaced.
- */
-const retriedCodes: readonly number[] = [429, 0, 502, 503, 504];
+/** 429 means that a PodDisruptionBudget blocks the eviction. */
+const isRetried = (error: ApiError): boolean => error.code === 429 || isOutage(error);
 
 const nameOf = ({ metadata }: KubeObject): string => `${metadata.namespace}/${metadata.name}`;
 
@@ -53,8 +50,7 @@ async function evict(
       (pod) =>
         pod.metadata.uid === uid && `Waiting for ${pendingOf("pods", pod) ?? "its deletion"}`,
       (error: ApiError) =>
-        error.code !== 404 &&
-        (retriedCodes.includes(error.code) ? error.message : Promise.reject(error)),
+        error.code !== 404 && (isRetried(error) ? error.message : Promise.reject(error)),
     );
   // The UID precondition avoids evicting a StatefulSet's replacement pod, which has the same name
   // and may be on another node.
@@ -70,7 +66,7 @@ async function evict(
       (error: ApiError) => error,
     );
     if (!rejection || !(await podState())) break;
-    if (!retriedCodes.includes(rejection.code))
+    if (!isRetried(rejection))
       throw new Error(`Failed to evict ${namespace}/${name}: ${rejection.message}`);
     // The cause names the PodDisruptionBudget.
     report(`Retrying: ${rejection.causes[0]?.message ?? rejection.message}`);

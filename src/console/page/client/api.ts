@@ -2,7 +2,7 @@
 
 import { jsonSerializer } from "../../../api/codec/serializer.ts";
 import { CALLER_AUTHORIZATION } from "../../../client/pod-access.ts";
-import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../../protocol.ts";
+import { BEARER_PROTOCOL, STREAM_PROTOCOL } from "../../protocol.ts";
 import { apiPrefix, backend } from "../model/backend.ts";
 import { parseWarnings } from "../model/text.ts";
 import { SharedState } from "./shared.ts";
@@ -33,46 +33,21 @@ export interface RequestOptions {
   type?: string;
   body?: string;
   signal?: AbortSignal;
-  /** Overrides the stored token. */
+  /** Overrides the session's token. */
   bearer?: string | null;
 }
 
-const TOKEN_KEY = "kubun-token";
-const SESSION_KEY = "kubun-session";
-
-/**
- * A token that the user entered is kept until the tab closes. A session of `kubun console`
- * is shared by all tabs: it is worthless once that command has exited.
- */
-export const token = {
-  get: (): string | null => localStorage.getItem(SESSION_KEY) ?? sessionStorage.getItem(TOKEN_KEY),
-  set: (value: string): void => sessionStorage.setItem(TOKEN_KEY, value),
-  clear(): void {
-    sessionStorage.removeItem(TOKEN_KEY);
-    localStorage.removeItem(SESSION_KEY);
-  },
-};
+/** The session's, which session.ts sets. Without a token, the browser may present a certificate. */
+export const credentials = { token: null as string | null, isLocal: false };
 
 /** Whether `kubun console` serves the page. */
-export const hasLocalSession = (): boolean => localStorage.getItem(SESSION_KEY) !== null;
+export const hasLocalSession = (): boolean => credentials.isLocal;
 
-/** Exchanges a sign-in code of `kubun console` for a session. */
-export async function redeemSignInCode(code: string): Promise<void> {
-  const response = await request(SESSION_PATH, { method: "POST", bearer: code });
-  const earlier = localStorage.getItem(SESSION_KEY);
-  localStorage.setItem(SESSION_KEY, ((await response.json()) as { token: string }).token);
-  // No tab could sign out of that session any more, or see its port forwards.
-  if (earlier) await request(SESSION_PATH, { method: "DELETE", bearer: earlier });
-}
+/** The path of the last request whose credentials the server has rejected. */
+export const lastRejection = new SharedState("");
 
-export async function signOut(): Promise<void> {
-  // Ignore errors: if `kubun console` has exited, the session is already invalid.
-  if (hasLocalSession()) await request(SESSION_PATH, { method: "DELETE" }).catch(() => undefined);
-  token.clear();
-}
-
-/** Dispatched on the window when the server rejects the credentials. */
-export const UNAUTHORIZED = "unauthorized";
+/** Whether the server is down, so that the error says nothing about the request. */
+export const isOutage = ({ code }: ApiError): boolean => [0, 502, 503, 504].includes(code);
 
 /** Whether a request changes nothing, and is therefore safe to retry. */
 const isReadOnly = (method: string, path: string) =>
@@ -126,7 +101,7 @@ export async function request(
     type,
     body,
     signal,
-    bearer = token.get(),
+    bearer = credentials.token,
   }: RequestOptions = {},
 ): Promise<Response> {
   const headers: Record<string, string> = { accept };
@@ -144,7 +119,7 @@ export async function request(
   collectWarnings(response, method);
   // A 401 from behind the proxy refuses the API server, and not the user.
   if (response.status === 401 && !/^\/api\/v1\/nodes\/[^/]+\/proxy\//.test(path))
-    dispatchEvent(new Event(UNAUTHORIZED));
+    lastRejection.set(path);
   return throwIfError(response);
 }
 
@@ -245,7 +220,7 @@ export async function* jsonLines<T>(response: Response): AsyncGenerator<T> {
 
 /** Browsers cannot set headers on a WebSocket, so the token is sent as a subprotocol. */
 export function openSocket(path: string, protocol: string): WebSocket {
-  const bearer = token.get();
+  const bearer = credentials.token;
   const encoded =
     bearer && btoa(bearer).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
   const protocols = encoded ? [protocol, BEARER_PROTOCOL + encoded] : [protocol];
