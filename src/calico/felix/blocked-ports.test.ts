@@ -37,6 +37,7 @@ async function closedTo(
     serviceAccounts: [],
     nodes: [{ metadata: { name: "n", annotations: { [PROXY_MODE_ANNOTATION]: mode } } }],
     pods: [pod("web", "10.0.0.2"), pod("client", "10.0.0.3"), gateway],
+    templates: [{ ...pod("backup", ""), status: undefined }],
     endpointSlices: [slice(SERVICE_NAME_LABEL, "10.0.0.2", "web")],
     networkPolicies: [
       { metadata: { name: "p", namespace: "x" }, spec: { podSelector: {}, ingress } },
@@ -58,6 +59,7 @@ test.each<[string, object[], string[]]>([
   ["another port", [{ ports: [{ port: 81 }] }], ["pods", "gateway"]],
   ["a misspelled label", fromApp("cleint"), ["pods", "gateway"]],
   ["a running pod", fromApp("client"), ["gateway"]],
+  ["a CronJob between its runs", fromApp("backup"), ["gateway"]],
   ["the pod's own replicas", fromApp("web"), ["gateway"]],
   ["an outside network", [{ from: [{ ipBlock: { cidr: "198.51.100.0/24" } }] }], ["gateway"]],
   ["the gateway's node", [{ from: [{ ipBlock: { cidr: `${NODE}/32` } }] }], ["gateway"]],

@@ -20,11 +20,23 @@ import { explainVerdict, type PolicyGraph, type PolicyObjects, policyGraph } fro
 export interface ClusterObjects extends PolicyObjects {
   pods: readonly coreV1.Pod[];
   nodes: readonly coreV1.Node[];
+  /** A pod without a status for each workload, which may have none running, as a CronJob does. */
+  templates?: readonly coreV1.Pod[];
 }
 
 /** Documentation addresses, for clients that the cluster does not have. */
 const outsider: Readonly<Record<Family, string>> = { IPv4: "203.0.113.1", IPv6: "2001:db8::1" };
 const replica: Readonly<Record<Family, string>> = { IPv4: "203.0.113.2", IPv6: "2001:db8::2" };
+
+/** Gives a template a reserved address of each family, so that it counts as a client. */
+function withAddresses(template: coreV1.Pod, index: number): coreV1.Pod {
+  const podIPs = [
+    formatAddress({ family: "IPv4", value: (240n << 24n) + BigInt(index) }),
+    formatAddress({ family: "IPv6", value: (0x2001_0db8_0001n << 80n) + BigInt(index) }),
+  ].map((ip) => ({ ip }));
+  const metadata = { ...template.metadata, name: `template ${index}` };
+  return { ...template, metadata, status: { podIP: podIPs[0]!.ip, podIPs } };
+}
 
 type Blockage = Pick<BlockedPort, "closedToPods" | "closedToGateway" | "gatewayAddress">;
 
@@ -50,10 +62,10 @@ class PortEvaluator {
     this.#unenforced = new Set(nodesWithoutPolicies(objects.nodes));
   }
 
-  async addClients({ pods, networkSets = [] }: ClusterObjects): Promise<void> {
+  async addClients({ pods, templates = [], networkSets = [] }: ClusterObjects): Promise<void> {
     const { graph, addPod } = this.#policies;
     const identities = new Set<string>();
-    await forEachInSlices(pods, (pod) => {
+    await forEachInSlices([...pods, ...templates.map(withAddresses)], (pod) => {
       const addresses = podAddresses(pod);
       if (addresses.length === 0) return;
       this.#pods.set(keyOf(pod), pod);

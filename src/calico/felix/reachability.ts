@@ -15,13 +15,18 @@ import { badRequest, isForbidden, isNotFound, StatusError } from "../../api/stat
 import {
   type Collection,
   collection,
+  cronJobs,
+  daemonSets,
+  deployments,
   endpointSlices,
+  jobs,
   namespaces,
   networkPolicies,
   nodes,
   pods,
   serviceAccounts,
   services,
+  statefulSets,
 } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { collectionsOf, withUnpackedMetadata } from "../model/either-group.ts";
@@ -233,17 +238,45 @@ export async function reachability(
   );
 }
 
+interface Workload extends KubeObject {
+  spec: { template?: coreV1.PodTemplateSpec; jobTemplate?: { spec?: Workload["spec"] } };
+}
+
+/** The pods that the workloads would create, as far as the user may list those. */
+async function templatesOf(api: ApiTransport): Promise<coreV1.Pod[]> {
+  const lists = await Promise.all(
+    [deployments, statefulSets, daemonSets, jobs, cronJobs].map((of) =>
+      api.list<Workload>(of, { resourceVersion: "0" }).catch((error: unknown) => {
+        if (isForbidden(error)) return { items: [] };
+        throw error;
+      }),
+    ),
+  );
+  return lists
+    .flatMap(({ items }) => items)
+    .map(({ metadata: { namespace }, spec }) => {
+      const { template } = spec.jobTemplate?.spec ?? spec;
+      return { metadata: { namespace, labels: template?.metadata?.labels }, spec: template!.spec! };
+    });
+}
+
 /**
  * @param namespace that of the Services, or "" for all
  * @throws {StatusError} if the user may not read the cluster's pods, nodes and policies
  */
 export async function blockedPorts(api: ApiTransport, namespace: string): Promise<BlockedPort[]> {
-  const [policies, podList, nodeList] = await Promise.all([
+  const [policies, templates, podList, nodeList] = await Promise.all([
     policiesOf(api),
+    templatesOf(api),
     api.list<coreV1.Pod>(pods, { resourceVersion: "0" }),
     api.list<coreV1.Node>(nodes, { resourceVersion: "0" }),
   ]);
   // A policy in etcd may open a port that those of the API close.
   if (nodeList.items.some(runsCalicoOnEtcd)) return [];
-  return findBlockedPorts(namespace, { ...policies, pods: podList.items, nodes: nodeList.items });
+  return findBlockedPorts(namespace, {
+    ...policies,
+    templates,
+    pods: podList.items,
+    nodes: nodeList.items,
+  });
 }

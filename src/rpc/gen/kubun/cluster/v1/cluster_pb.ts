@@ -2472,7 +2472,7 @@ export type ListBlockedPortsResponse_Port = Message<"kubun.cluster.v1.ListBlocke
   port: number;
 
   /**
-   * The deciding rule, if no running pod and no outside address may connect.
+   * The deciding rule, if no pod, no workload's template and no outside address may connect.
    *
    * @generated from field: string closed_to_pods = 6;
    */
