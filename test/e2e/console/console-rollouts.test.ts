@@ -33,6 +33,38 @@ spec:
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 `;
 
+/** Each takes longer than the 30 seconds that an object gets without a deadline. */
+const SLOW_SECONDS = 45;
+const namespace = "calm";
+const migration = `initContainers: [{name: migrate, image: ${BOX}, command: [sleep, "${SLOW_SECONDS}"]}]`;
+const calmApps = (isSlow: boolean): string =>
+  [
+    `{apiVersion: v1, kind: Namespace, metadata: {name: ${namespace}}}`,
+    slowApp("late", { namespace }).replace("sleep 2", `sleep ${isSlow ? SLOW_SECONDS : 0}`),
+    slowApp("migrated", { namespace }).replace(
+      "containers:",
+      `${isSlow ? migration : ""}\n      $&`,
+    ),
+    slowApp("resting", { namespace }).replace("selector:", `replicas: ${Number(!isSlow)}\n  $&`),
+    slowApp("store", { namespace }).split("---").slice(0, 2).join("---"),
+    `apiVersion: batch/v1
+kind: CronJob
+metadata: {name: backup, namespace: ${namespace}}
+spec:
+  schedule: "@yearly"
+  jobTemplate:
+    spec:
+      template:
+        metadata: {labels: {app: backup}}
+        spec: {restartPolicy: Never, containers: [{name: c, image: ${BOX}}]}`,
+    `apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: store, namespace: ${namespace}}
+spec:
+  podSelector: {matchLabels: {app: store}}
+  ingress: [{from: [{podSelector: {matchLabels: {app: backup}}}]}]`,
+  ].join("\n---\n");
+
 describe.skipIf(lacks("chromium"))("the Applications view marks nothing", () => {
   let cluster: TestCluster;
   let served: ConsoleCommand;
@@ -126,5 +158,28 @@ describe.skipIf(lacks("chromium"))("the Applications view marks nothing", () => 
     expect(await page.innerText("main")).not.toContain("Needs attention");
     await userOf(page).navigate("#/pods?namespace=default");
     await page.until("document.querySelectorAll('.rows .badge.good').length === 4");
+  });
+
+  test("during a slow start, a migration and a scaling to zero, or between a CronJob's runs", async () => {
+    await userOf(page).navigate(`#/applications?namespace=${namespace}`);
+    await page.waitForText("Found no workload");
+    const marks = await recordMarks(page);
+    for (const isSlow of [false, true]) {
+      await kubectl("apply -f -", calmApps(isSlow));
+      await kubectl(`rollout status deployment -n ${namespace}`);
+    }
+    await page.waitForText("No replicas");
+    expect(await marks()).toEqual([]);
+    expect(await statusOf("resting", port)).toBe(503);
+    await page.waitForText("Deployment resting has no replicas");
+  }, 300_000);
+
+  test("and the history's default has who deleted a namespace, but no controller", async () => {
+    await kubectl(`delete namespace ${namespace}`);
+    await userOf(page).navigate("#/history");
+    await page.waitForText("completed by");
+    const authors = await page.locator(".entry > span:not([class])").allTextContents();
+    expect([...new Set(authors)]).toEqual(["by kubernetes-admin"]);
+    expect(await page.locator(".timeline li").first().innerText()).toContain("namespaces / calm");
   });
 });

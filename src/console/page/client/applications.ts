@@ -127,11 +127,13 @@ async function readBlockedPorts(
   namespace: string,
   signal: AbortSignal,
 ): Promise<{ ports?: Snapshot["blockedPorts"]; problem?: ApiError }> {
-  if (!listings.some(({ kind, objects }) => isNetworkPolicyKind(kind) && objects.size > 0))
-    return {};
-  return callCluster("ListBlockedPorts", { namespace }, signal).catch((problem: ApiError) => ({
-    problem,
-  }));
+  const policies = listings.filter(({ kind }) => isNetworkPolicyKind(kind));
+  if (policies.every(({ objects }) => objects.size === 0))
+    return { ports: policies.some(({ problem }) => problem) ? undefined : [] };
+  return callCluster("ListBlockedPorts", { namespace }, signal).then(
+    ({ ports = [] }) => ({ ports }),
+    (problem: ApiError) => ({ problem }),
+  );
 }
 
 /** Completes the listings with keys and the verdicts of policies, and diagnoses them. */
@@ -158,8 +160,8 @@ export async function diagnoseListings(
       .filter(({ keys, subPaths }) => keys.length + subPaths.length > 0)
       .map(({ target }) => idOfRef(target)),
   );
-  const [{ ports = [], problem }] = await Promise.all([
-    readBlockedPorts(known, namespace, signal),
+  const [{ ports, problem }] = await Promise.all([
+    readBlockedPorts(listings, namespace, signal),
     ...known
       .filter(({ kind }) => kind.id === "configmaps" || kind.id === "secrets")
       .map(async (listing) =>

@@ -1,6 +1,7 @@
 // Calls kubun.cluster.v1.ObjectHistory with Connect's JSON encoding, which writes 64-bit numbers as
 // strings and omits default values.
 import type { Change, ListChangesRequest } from "../../../rpc/gen/kubun/cluster/v1/history_pb.ts";
+import { TOOL } from "../model/overlay.ts";
 import { request } from "./api.ts";
 import type { ProtoJson } from "./rpc.ts";
 
@@ -28,18 +29,16 @@ export interface Changes {
 const SEARCH_FACTOR = 40;
 const SEARCH_PAGE = 500;
 
-/** The field managers of the tools that people use. */
-const TOOL = /^(kubectl|kubun-console|helm|k9s|Mozilla)/i;
+/** The ServiceAccounts of the controller manager. */
+const CONTROLLER =
+  /^system:serviceaccount:kube-system:(.*-(controller|garbage-collector|binder|publisher|signer|autoscaler)|.*(token-|request)cleaner)$/;
 
-/**
- * Whether a person may have made the change. People also sign in with the tokens of ServiceAccounts,
- * so only those that act like a controller are left out.
- */
+/** Whether a person may have made the change. People also sign in with ServiceAccounts' tokens. */
 export function isByPerson({ user, impersonator, manager = "", fields }: ChangeJson): boolean {
-  const name = impersonator ?? user ?? "system:";
+  const name = impersonator ?? user ?? "";
   if (!name.startsWith("system:") || TOOL.test(manager)) return true;
-  const onlyStatus = fields?.every((field) => field.startsWith("status"));
-  return /^system:(admin|serviceaccount:(?!kube-system:))/.test(name) && !onlyStatus;
+  if (CONTROLLER.test(name) || fields?.every((field) => field.startsWith("status"))) return false;
+  return /^system:(admin|anonymous|serviceaccount:)/.test(name);
 }
 
 /** Returns up to `limit` changes, or a few more if one revision has several. */
@@ -86,4 +85,25 @@ export async function listChanges(
   return predicate && result.changes.length > limit
     ? { ...result, changes: result.changes.slice(0, limit), gaps: [], hasMore: true }
     : result;
+}
+
+/** Like `listChanges`, but the changes in a namespace include those of the Namespace itself. */
+export async function listChangesWithNamespace(
+  query: ChangesQuery,
+  ...rest: [limit: number, signal: AbortSignal, predicate?: (change: ChangeJson) => boolean]
+): Promise<Changes> {
+  const { namespace: name, resource } = query;
+  if (!name || resource) return listChanges(query, ...rest);
+  const [inside, own] = await Promise.all([
+    listChanges(query, ...rest),
+    // The user may read only what is in it.
+    listChanges({ resource: "namespaces", name }, ...rest).catch(() => undefined),
+  ]);
+  if (!own) return inside;
+  const oldest = inside.hasMore ? Number(inside.changes.at(-1)?.revision ?? 0) : 0;
+  const changes = [...inside.changes, ...own.changes]
+    .filter(({ revision }) => Number(revision) >= oldest)
+    .sort((a, b) => Number(b.revision) - Number(a.revision));
+  const searchedCount = inside.searchedCount + own.searchedCount;
+  return { ...inside, changes, searchedCount, users: inside.users.union(own.users) };
 }

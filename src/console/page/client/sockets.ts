@@ -1,10 +1,11 @@
-// Asks kubelets on which sockets the pods behind Services listen.
+// Asks kubelets on which sockets pods listen: those behind Services, and those that are not ready.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import type { PodSockets } from "../../../api/rules/listening-sockets.ts";
 import { isSimulatedPod } from "../../../api/rules/simulated.ts";
 import { ENDPOINT_SLICE, objectsOf, type Snapshot } from "../model/applications/snapshot.ts";
 import { readyEndpoints } from "../model/endpoints.ts";
+import { conditionOf } from "../model/health.ts";
 import { startOfContainers } from "../model/settling.ts";
 import { type ApiError, request } from "./api.ts";
 
@@ -20,13 +21,19 @@ const hasSettled = ({ status }: core.Pod, now: number): boolean =>
     ({ state }) => now - Date.parse(state?.running?.startedAt ?? "") > STARTUP_TIME,
   );
 
-function servingPods(snapshot: Snapshot): core.Pod[] {
+const isUnready = (pod: core.Pod): boolean =>
+  pod.status?.phase === "Running" && !conditionOf(pod, "Ready");
+
+function podsToRead(snapshot: Snapshot): core.Pod[] {
   const endpoints = objectsOf<discovery.EndpointSlice>(snapshot, ENDPOINT_SLICE).flatMap(
     readyEndpoints,
   );
   const uids = new Set(endpoints.map(({ targetRef }) => targetRef?.uid));
   return objectsOf<core.Pod>(snapshot, "/Pod").filter(
-    (pod) => uids.has(pod.metadata.uid) && !isSimulatedPod(pod) && hasSettled(pod, snapshot.now),
+    (pod) =>
+      (uids.has(pod.metadata.uid) || isUnready(pod)) &&
+      !isSimulatedPod(pod) &&
+      hasSettled(pod, snapshot.now),
   );
 }
 
@@ -57,7 +64,7 @@ export class SocketReader {
     if (performance.now() < this.#nextReadAt) return false;
     this.#nextReadAt = Number.POSITIVE_INFINITY;
     const before = this.#state();
-    const pods = servingPods(snapshot);
+    const pods = podsToRead(snapshot);
     const nodes = [...new Set(pods.map(({ spec }) => spec.nodeName!))].slice(0, MAX_NODES);
     const answers = await Promise.all(
       nodes.map((node) => this.#read(node, snapshot.namespace, signal)),

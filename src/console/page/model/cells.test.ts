@@ -28,6 +28,9 @@ test.each<[string, string, unknown[]]>([
   ["Created At", "date", ["2025-12-31T00:00:00Z", "2026-01-02T00:00:00Z"]],
   ["Duration", "string", ["59s", "2m", "2m10s", "1h"]],
   ["Every", "string", ["30s", "5m", "1h0m0s"]],
+  ["Every", "string", ["0", "250µs", "500ms", "1.5s", "30s", "5m"]],
+  ["Kubernetes", "string", ["1.3", "1.9", "1.30"]],
+  ["Age", "date", ["5m", "3h", "2d"]],
   ["Version", "string", ["1.9", "1.10"]],
   ["Name", "string", ["1k", "2", "10m"]],
   ["IP", "string", ["10.0.0.9", "10.0.0.10", "10.0.1.1"]],
@@ -43,6 +46,7 @@ test("a cell without a value is last in descending order too", () => {
 
 test.each([
   ["Synced", "date", "5m", "15m"],
+  ["Age", "date", "5m", "15m"],
   ["Restarts", "string", "3 (5m ago)", "3 (15m ago)"],
   ["Duration", "string", "5m", "5m"],
 ])("ten minutes later, the %s of type %s shows %p as %p", (name, type, received, shown) => {

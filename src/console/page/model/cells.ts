@@ -1,5 +1,6 @@
-// The values of a table's cells. The server sends most of them as text, such as "2Gi" or "5m", so a
-// column's unit is inferred. Display, sorting and filtering all read a cell through its column.
+// The values of a table's cells. A column's type comes from its definition. Quantities and durations
+// are declared as strings, so only those are inferred from their units, as in "2Gi" or "5m".
+// Display, sorting and filtering all read a cell through its column.
 import { toNumber } from "../../../api/quantity.ts";
 import { formatAge, parseDuration } from "./text.ts";
 
@@ -35,13 +36,18 @@ export interface Column extends ColumnDefinition {
 
 /** Built-in kinds declare these as strings. */
 const AGE_COLUMN = /^(Age|Last Seen|First Seen|Last Schedule)$/;
-/** "5m" is a quantity too, and "1.10" a number. */
+/** "5m" is a quantity too. */
 const DURATION_COLUMN = /duration|interval|period|timeout/i;
 const TEXT_COLUMN = /^name|version|tag$/i;
+/** Elsewhere, a string such as "1.30" is not 1.3: it may be a version. */
+const DECIMAL_COLUMN = /cpu|cores/i;
 const NO_VALUE = /^(<.*>)?$/;
 /** A pod's restarts: "3 (20s ago)". */
 const COUNT_WITH_AGE = /^(\d+) \((\w+) ago\)$/;
 const QUANTITY = /^-?[\d.]+([KMGTPE]i|[numkMGTPE]|e[-+]?\d\d?)?$/;
+
+/** Milliseconds by which the server's clock and the arrival of a row may be off. */
+const CLOCK_TOLERANCE = 3000;
 
 function parseAmount(text: string): number | undefined {
   const amount = COUNT_WITH_AGE.exec(text)?.[1] ?? text.replace(/%$/, "");
@@ -55,18 +61,37 @@ function parseAmount(text: string): number | undefined {
   }
 }
 
+/** The parser of the unit that all texts of a string column have, if they have one. */
+function unitOf(name: string, texts: readonly string[]): Column["parse"] {
+  const areBare = texts.every((text) => /^[\d.]+$/.test(text));
+  const mayBeVersions = areBare && texts.some((text) => text.includes("."));
+  if (TEXT_COLUMN.test(name) || (mayBeVersions && !DECIMAL_COLUMN.test(name))) return undefined;
+  const units = DURATION_COLUMN.test(name)
+    ? [parseDuration, parseAmount]
+    : [parseAmount, parseDuration];
+  return units.find((parse) => texts.every((text) => parse(text) !== undefined));
+}
+
+/** Whether a cell such as "3h" can be the object's own age, which it rounds down. */
+function isCreationAge(row: Row, text: string, age: number): boolean {
+  const error = row.receivedAt - row.createdAt - age;
+  return error > -CLOCK_TOLERANCE && error < parseDuration(`1${text.at(-1)}`)! + CLOCK_TOLERANCE;
+}
+
 function columnOf(definition: ColumnDefinition, index: number, rows: readonly Row[]): Column {
   const { name, type } = definition;
   const rawText = ({ cells }: Row): string => String(cells[index] ?? "");
-  const fitsAll = (parse: NonNullable<Column["parse"]>): boolean =>
-    rows.every((row) => NO_VALUE.test(rawText(row)) || parse(rawText(row)) !== undefined);
+  const texts = rows.map(rawText).filter((text) => !NO_VALUE.test(text));
   const ageOf = (row: Row, text: string, now: number): number | undefined => {
     const age = parseDuration(text);
-    // The cell is rounded, and the object's own timestamp is not.
-    return age === undefined ? age : now - (name === "Age" ? row.createdAt : row.receivedAt - age);
+    if (age === undefined) return undefined;
+    // A CRD may give the name Age to any time.
+    const isExact = name === "Age" && isCreationAge(row, text, age);
+    return now - (isExact ? row.createdAt : row.receivedAt - age);
   };
 
-  if ((type === "date" || AGE_COLUMN.test(name)) && fitsAll(parseDuration)) {
+  const isTime = type === "date" || (type === "string" && AGE_COLUMN.test(name));
+  if (isTime && texts.every((text) => parseDuration(text) !== undefined)) {
     const numberOf = (row: Row, now: number) => ageOf(row, rawText(row), now);
     const textOf = (row: Row, now: number): string => {
       const age = numberOf(row, now);
@@ -74,10 +99,8 @@ function columnOf(definition: ColumnDefinition, index: number, rows: readonly Ro
     };
     return { ...definition, parse: parseDuration, numberOf, textOf };
   }
-  const units = DURATION_COLUMN.test(name)
-    ? [parseDuration, parseAmount]
-    : [parseAmount, parseDuration];
-  const parse = type === "string" && TEXT_COLUMN.test(name) ? undefined : units.find(fitsAll);
+  const isNumeric = type === "integer" || type === "number";
+  const parse = isNumeric ? parseAmount : type === "string" ? unitOf(name, texts) : undefined;
   const textOf = (row: Row, now: number): string => {
     const [, count, ago] = (parse && COUNT_WITH_AGE.exec(rawText(row))) ?? [];
     const age = ago ? ageOf(row, ago, now) : undefined;

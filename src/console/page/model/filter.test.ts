@@ -42,6 +42,7 @@ test.each([
   ["app in (web, hello),tier!=front", "hello-1"],
   ["tier notin (front,back)", "hello-1 site-tier"],
   ["!tier", "hello-1 site-tier"],
+  ['status="Running"', "web-1 hello-1"],
   ["status=Running web", "web-1"],
   ["status!=running", "web-db-1 site-tier"],
   ["status=pending|error", "web-db-1 site-tier"],
@@ -78,7 +79,6 @@ test.each([
   ["name=web*", "not supported"],
   ["name!=web*", "not supported"],
   ["name=~web", "not supported"],
-  ['status="Running"', "not supported"],
   ["tier=front&&app=web", "not supported"],
   ["hello and web", "not supported"],
   ["status>a", "not a column of numbers"],
@@ -89,4 +89,22 @@ test.each([
   ["staus!=running", "named staus"],
 ])("the filter %p selects nothing, and says why", (filter, reason) => {
   expect(filtered(filter)).toEqual({ rows: [], problem: expect.stringContaining(reason) });
+});
+
+test.each([
+  ["kubernetes=1.30", "a"],
+  ['phase="Not ready"', "a"],
+  ["phase!='not ready'", "b c"],
+  ['phase in ("Not ready", "a|b, c")', "a c"],
+  ['"t re"', "a"],
+  ["phase=Not ready", 'Put a value with a space in quotes: phase="not ready".'],
+])("in the text columns of a custom resource, %p gives %p", (filter, result) => {
+  const rows = [
+    ["a", "1.30", "Not ready"],
+    ["b", "1.3", "Ready"],
+    ["c", "1.9", "a|b, c"],
+  ].map((cells) => ({ ...pod(cells[0]!, 0, {}), cells }));
+  const definitions = ["Name", "Kubernetes", "Phase"].map((name) => ({ ...columns[0]!, name }));
+  const found = filterRows({ rows, columns: columnsOf(definitions, rows), now: 0 }, filter);
+  expect(found.problem ?? found.rows.map(({ name }) => name).join(" ")).toBe(result);
 });

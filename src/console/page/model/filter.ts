@@ -38,6 +38,15 @@ const comparisons: Readonly<Record<string, (a: number, b: number) => boolean>> =
   ">=": (a, b) => a >= b,
 };
 
+/** Moves the punctuation and spaces of a quoted text to a private range, so they are no syntax. */
+const PRIVATE = 0xe000;
+const hideQuoted = (filter: string): string =>
+  filter.replace(/(?<=^|[\s=<>|!,(])(["'])(.*?)\1/g, (_, __, text: string) =>
+    text.replace(/[ -/:-@[-`{-~]/g, (char) => String.fromCharCode(PRIVATE + char.charCodeAt(0))),
+  );
+const showQuoted = (text: string): string =>
+  text.replace(/[\ue020-\ue07e]/g, (char) => String.fromCharCode(char.charCodeAt(0) - PRIVATE));
+
 const hasLabel = ({ rows }: Table, key: string): boolean =>
   rows.some(({ labels }) => labelOf(labels, key) !== undefined);
 
@@ -59,7 +68,7 @@ function anyOf(
   { rows }: Table,
   predicateFor: (text: string) => Predicate,
 ): Predicate {
-  const predicates = texts.map(predicateFor);
+  const predicates = texts.map(showQuoted).map(predicateFor);
   const foreign = texts.find((text, i) => FOREIGN_SYNTAX.test(text) && !rows.some(predicates[i]!));
   if (foreign)
     throw new UnsupportedFilter(
@@ -77,6 +86,10 @@ function equalTo(key: string, value: string, table: Table): Predicate {
   const { parse, textOf, numberOf } = columnNamed(table, key);
   const number = parse?.(value);
   const text = value.toLowerCase();
+  const texts = table.rows.map((row) => textOf(row, table.now).toLowerCase());
+  const longer = number === undefined && texts.find((each) => each.startsWith(`${text} `));
+  if (longer && !texts.includes(text))
+    throw new UnsupportedFilter(`Put a value with a space in quotes: ${key}="${longer}".`);
   return (row) =>
     textOf(row, table.now).toLowerCase() === text ||
     (number !== undefined && numberOf(row, table.now) === number);
@@ -89,7 +102,7 @@ function comparison(key: string, operator: string, value: string, table: Table):
     throw new UnsupportedFilter(
       `${operator} is not supported for ${key}, which is not a column of numbers or times.`,
     );
-  const limit = column.parse(value);
+  const limit = column.parse(showQuoted(value));
   if (limit === undefined)
     throw new UnsupportedFilter(`${key}${operator} needs a value like those in its column.`);
   return (row) => comparisons[operator]!(column.numberOf(row, table.now) ?? Number.NaN, limit);
@@ -135,7 +148,7 @@ function predicateOf(term: string, table: Table): Predicate {
 export function filterRows(table: Table, filter: string): Filtered {
   // k9s puts -l before a selector, and kubectl allows spaces around an operator.
   const terms =
-    filter
+    hideQuoted(filter)
       .replace(/^\s*-l\s+/, "")
       .replaceAll(/\s*([=<>]=?|!=|\|)\|?\s*/g, "$1")
       .match(TERM) ?? [];
@@ -144,6 +157,6 @@ export function filterRows(table: Table, filter: string): Filtered {
     return { rows: table.rows.filter((row) => predicates.every((matches) => matches(row))) };
   } catch (error) {
     if (!(error instanceof UnsupportedFilter)) throw error;
-    return { rows: [], problem: error.message };
+    return { rows: [], problem: showQuoted(error.message) };
   }
 }

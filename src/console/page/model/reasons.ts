@@ -34,18 +34,27 @@ function reasonOfPods({ metadata, spec }: apps.Deployment, evidence: Evidence): 
   );
 }
 
+/** A scheduler marks every pod that it has tried, and ignores those that name another. */
+export function unclaimedReason({ spec, status }: core.Pod): string | undefined {
+  if (spec.nodeName || status?.conditions?.some(({ type }) => type === "PodScheduled"))
+    return undefined;
+  return `No scheduler named ${spec.schedulerName ?? "default-scheduler"} has tried to schedule the pod. Check that it runs, or correct spec.schedulerName`;
+}
+
 function fallbackReason(kind: string, object: KubeObject, { label }: Health): string {
   const { deletionTimestamp, finalizers = [] } = object.metadata;
   if (deletionTimestamp)
     return `It is being deleted, and waits for ${finalizers.join(", ") || "its containers to stop"}`;
   if (workloadKinds.includes(kind))
     return label === "Retrying" ? "A pod has failed" : "Its pods are being created";
+  const ofPod = kind === "pods" ? unclaimedReason(object as core.Pod) : undefined;
   const ofClaim =
     kind === "persistentvolumeclaims"
       ? "It waits for a PersistentVolume, or for the first pod that uses it"
       : undefined;
   return (
     reasonsByLabel[label] ??
+    ofPod ??
     ofClaim ??
     conditionOf(object, "Ready", "False")?.message ??
     "It has not started yet"

@@ -28,8 +28,9 @@ const probeSeconds = ({
 /**
  * Whether a pod that is not ready is on its way there: new, or with a node that has restarted.
  * Warning Events do not count, because probes fail until a server listens.
+ * @param deadline the seconds that a slow start may take
  */
-export function isStarting(pod: core.Pod, now: number): boolean {
+export function isStarting(pod: core.Pod, now: number, deadline = 0): boolean {
   const { conditions = [], message } = pod.status ?? {};
   const conditionOf = (type: string) => conditions.find((each) => each.type === type);
   const hasFailed = containerFailures(pod, now).some(
@@ -45,5 +46,5 @@ export function isStarting(pod: core.Pod, now: number): boolean {
   // Timestamps are rounded to seconds.
   const wasReady = started !== "" && Date.parse(unreadySince) > Date.parse(since) + 1000;
   const extra = started ? Math.max(...pod.spec.containers.map(probeSeconds)) : 0;
-  return !wasReady && isRecent(since, now, extra);
+  return !wasReady && (isRecent(since, now, extra) || now - Date.parse(since) < 1000 * deadline);
 }

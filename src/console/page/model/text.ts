@@ -16,17 +16,21 @@ export function formatAge(since: number, now = backend.now()): string {
   return Number.isNaN(elapsed) ? "" : `${Math.floor(elapsed / ms)}${name}`;
 }
 
+const durationUnits = new Map([
+  ...units.map(([ms, name]) => [name, ms] as const),
+  ...Object.entries({ y: 365 * 86_400_000, ms: 1, us: 1e-3, µs: 1e-3, ns: 1e-6 }),
+]);
+const DURATION_PART = /(\d+(?:\.\d+)?)([mnuµ]s|[ydhms])/g;
+
 /**
- * Parses a kubectl duration such as "2m10s" into milliseconds. Returns undefined for other text.
+ * Parses a duration of kubectl or Go, such as "2d3h" or "1.5s", into milliseconds. Returns undefined
+ * for other text.
  */
 export function parseDuration(text: string): number | undefined {
-  if (!/^(\d+[ydhms])+$/.test(text)) return undefined;
-  const sizes = new Map([
-    ["y", 365 * 86_400_000],
-    ...units.map(([size, name]) => [name, size] as const),
-  ]);
-  return [...text.matchAll(/(\d+)([ydhms])/g)].reduce(
-    (sum, [, count, unit]) => sum + Number(count) * sizes.get(unit!)!,
+  if (text === "0") return 0;
+  if (!text || text.replace(DURATION_PART, "")) return undefined;
+  return [...text.matchAll(DURATION_PART)].reduce(
+    (sum, [, count, unit]) => sum + Number(count) * durationUnits.get(unit!)!,
     0,
   );
 }

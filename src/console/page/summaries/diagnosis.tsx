@@ -7,6 +7,7 @@ import { useLoaded } from "../client/objects.ts";
 import { backend } from "../model/backend.ts";
 import { conditionOf, needsAttention, podHealth } from "../model/health.ts";
 import type { LogLine } from "../model/lines.ts";
+import { unclaimedReason } from "../model/reasons.ts";
 import { EventTable, useEvents } from "../ui/events.tsx";
 import { LogLines } from "../ui/log-lines.tsx";
 import { linkTo, withQuery } from "../ui/route.ts";
@@ -63,7 +64,7 @@ export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean
   const warnings = events
     .filter((event) => event.type === "Warning" && event.message !== unscheduled?.message)
     .slice(0, MAX_WARNINGS);
-  const { message, reason } = pod.status ?? {};
+  const { message = unclaimedReason(pod), reason } = pod.status ?? {};
   if (
     !needsAttention(health) ||
     deletionTimestamp ||

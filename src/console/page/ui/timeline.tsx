@@ -7,7 +7,13 @@ import { parseJson } from "../../../api/codec/exact.ts";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
 import { useAccess } from "../client/access.ts";
 import { useKinds } from "../client/discover.ts";
-import { type ChangeJson, type ChangesQuery, isByPerson, listChanges } from "../client/history.ts";
+import {
+  type ChangeJson,
+  type ChangesQuery,
+  isByPerson,
+  listChanges,
+  listChangesWithNamespace,
+} from "../client/history.ts";
 import { usePolled } from "../client/objects.ts";
 import { DiffView } from "./diff-view.tsx";
 import { Alert, timeAgo } from "./parts.tsx";
@@ -43,8 +49,11 @@ function Diff({ change: { resource, namespace, name, revision } }: { change: Cha
   if (!value) return <Alert of={problem} />;
   if (change?.revision !== revision)
     return <p role="alert">The history no longer has this change.</p>;
-  return change.problem ? (
-    <p role="alert">{change.problem}</p>
+  // The server withholds the values from a user who may not read the Secrets beside the object.
+  const absence =
+    change.problem ?? (change.before || change.after ? undefined : "the values were erased");
+  return absence ? (
+    <p class="soft">{`${absence[0]!.toUpperCase()}${absence.slice(1)}.`}</p>
   ) : (
     <DiffView
       label={`${resource}/${name} at revision ${revision}`}
@@ -157,7 +166,7 @@ export function Timeline({
   // Many objects, such as pods, are changed only by controllers.
   const by = useRoute().query.get("by") ?? (isSingleObject ? EVERYONE : PEOPLE);
   const { value, problem } = usePolled(
-    (signal) => listChanges(query, limit, signal, filterOf(by)),
+    (signal) => listChangesWithNamespace(query, limit, signal, filterOf(by)),
     [JSON.stringify(query), limit, by],
     POLL_INTERVAL_MS,
   );

@@ -29,7 +29,11 @@ const tileKinds = ["nodes", "pods", "deployments.apps"];
 
 function Tile({ of: { kind, objects, namespace }, diagram }: { of: Listing; diagram: Diagram }) {
   const states = [...objects.values()].flatMap(
-    (object) => diagram.boxes.get(idOf(object))?.health ?? healthOf(kind.id, object) ?? [],
+    (object) =>
+      diagram.boxes.get(idOf(object))?.health ??
+      diagram.podHealth.get(object) ??
+      healthOf(kind.id, object) ??
+      [],
   );
   const unhealthy = states.filter(needsAttention);
   const inProgress = states.filter(({ isInProgress }) => isInProgress).length;

@@ -47,6 +47,9 @@ function problemOf(
   const since = latestOf([claim, pod].map((each) => each?.metadata.creationTimestamp));
   // A provisioner needs a moment.
   if (health.label === "Pending" && !failure && isRecent(since, now)) return undefined;
+  // The volume may be provisioned for the first pod, and a CronJob has none between its runs.
+  if (health.label === "Pending" && !failure && !pod && context.linksTo(claim).length > 0)
+    return undefined;
   const title = `PVC ${claim.metadata.name}`;
   const common = { label: health.label, cause: idOf(claim) };
   if (health.label !== "Pending" || !(pod || failure)) {

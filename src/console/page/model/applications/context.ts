@@ -2,6 +2,7 @@
 import type * as core from "../../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../../api/gen/discovery/v1.ts";
 import type { KubeObject } from "../../../../api/object.ts";
+import type { BlockedPort } from "../../../../api/rules/connection.ts";
 import { serviceKeyOf } from "../../../../api/rules/endpoint-slices.ts";
 import { isActive } from "../../../../api/rules/pods.ts";
 import {
@@ -29,7 +30,7 @@ export class Context {
   readonly #selections: ReadonlyMap<KubeObject, Selection>;
   readonly #events: ReadonlyMap<string | undefined, core.Event[]>;
   readonly #slices: ReadonlyMap<string | undefined, discovery.EndpointSlice[]>;
-  readonly #blockedPorts: ReadonlyMap<string, Snapshot["blockedPorts"]>;
+  readonly #blockedPorts: ReadonlyMap<string, Partial<BlockedPort>[]>;
 
   constructor(snapshot: Snapshot) {
     this.snapshot = snapshot;
@@ -53,7 +54,7 @@ export class Context {
       serviceKeyOf,
     );
     this.#blockedPorts = Map.groupBy(
-      snapshot.blockedPorts,
+      snapshot.blockedPorts ?? [],
       ({ namespace, service }) => `${namespace}/${service}`,
     );
   }
@@ -92,7 +93,7 @@ export class Context {
     return this.#slices.get(keyOf(service)) ?? [];
   }
 
-  blockedPortsOf(service: core.Service): Snapshot["blockedPorts"] {
+  blockedPortsOf(service: core.Service): readonly Partial<BlockedPort>[] {
     return this.#blockedPorts.get(keyOf(service)) ?? [];
   }
 

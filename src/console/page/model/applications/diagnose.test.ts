@@ -229,9 +229,128 @@ test("a Deployment without pods is starting, until that takes too long", () => {
   expect([...diagram.boxes.values()][0]!.health?.label).toBe("Starting");
 });
 
-test("a Service of a workload that is scaled to zero has no endpoints", () => {
-  expect(messagesOf(snapshotOf(app("a", podSpec(), running, 0)))).toEqual([
-    "Service a has no ready endpoints: Deployment a has no replicas",
+const ingress = object(
+  "networking.k8s.io/v1",
+  "Ingress",
+  "a",
+  {
+    spec: { defaultBackend: { service: { name: "a", port: { number: 80 } } } },
+    status: { loadBalancer: { ingress: [{}] } },
+  },
+  { managedFields: [{ manager: "kubun-gateway", subresource: "status" }] },
+);
+const eventOf = (uid: string, reason: string, message: string, seconds = 990) =>
+  ({ involvedObject: { uid }, reason, message, lastTimestamp: at(seconds) }) as core.Event;
+const sliceOf = (fields: object, changedAt = 0) =>
+  object("discovery.k8s.io/v1", "EndpointSlice", "a", fields, {
+    labels: { "kubernetes.io/service-name": "a" },
+    managedFields: [{ time: at(changedAt) }],
+  });
+
+test.each([
+  ["no request", undefined, []],
+  ["a request before it", 800, []],
+  ["a request since", 990, ["Service a has no ready endpoints: Deployment a has no replicas"]],
+])("scaling to zero is a fault only if the proxy has missed the pods: %s", (_, time, messages) => {
+  const failure = "Failed to reach Service shop/a: no ready endpoints";
+  const events = time ? [eventOf("Ingress a", "BackendUnreachable", failure, time)] : [];
+  const snapshot = snapshotOf([...app("a", podSpec(), running, 0), ingress, sliceOf({}, 900)]);
+  expect(messagesOf({ ...snapshot, events })).toEqual(messages);
+});
+
+test("a node port without pods is a fault, since nothing reports its failures", () => {
+  const [deployment, service] = app("a", podSpec(), running, 0) as [KubeObject, core.Service];
+  expect(messagesOf(snapshotOf([deployment, service]))).toEqual([]);
+  service.spec.type = "NodePort";
+  expect(messagesOf(snapshotOf([deployment, service]))).toHaveLength(1);
+});
+
+test("a CronJob's Service and unbound PVC are no fault between its runs", () => {
+  const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "data" } }];
+  const template = { metadata: { labels: { app: "a" } }, spec: podSpec({}, { volumes }) };
+  const others = [
+    app("a")[1]!,
+    object("v1", "PersistentVolumeClaim", "data", { spec: {}, status: { phase: "Pending" } }),
+  ];
+  const cronJob = object("batch/v1", "CronJob", "a", {
+    spec: { jobTemplate: { spec: { template } } },
+  });
+  expect(messagesOf(snapshotOf([cronJob, ...others]))).toEqual([]);
+  expect(messagesOf(snapshotOf(others))).toHaveLength(2);
+});
+
+const REFUSED = 'Get "http://10.0.0.1:80/": dial tcp 10.0.0.1:80: connect: connection refused';
+const migrating = (seconds: number) => ({
+  ...podStatus(waiting("PodInitializing").containerStatuses[0]!, {
+    PodReadyToStartContainers: ["True", seconds],
+  }),
+  phase: "Pending",
+  initContainerStatuses: [{ name: "migrate", ...runningSince(seconds) }],
+});
+const listening = (address: string, port: number) => [{ protocol: "TCP" as const, address, port }];
+
+interface Start {
+  status?: object;
+  probe?: string;
+  sockets?: ReturnType<typeof listening>;
+  deadline?: number;
+}
+
+test.each<[string, Start, boolean]>([
+  ["has migrated for 50 seconds", { status: migrating(950) }, false],
+  ["has migrated for longer than the deadline", { status: migrating(300) }, true],
+  ["has migrated within a longer deadline", { status: migrating(300), deadline: 900 }, false],
+  ["does not listen yet", { probe: REFUSED }, false],
+  ["does not listen within a short deadline", { probe: REFUSED, deadline: 60 }, true],
+  ["is warming up", { probe: "HTTP probe failed with statuscode: 503" }, false],
+  ["has no page for its probe", { probe: "HTTP probe failed with statuscode: 404" }, true],
+  ["lacks its probe's program", { probe: "sh: curl: not found" }, true],
+  ["listens on another port", { probe: REFUSED, sockets: listening("::", 3000) }, true],
+  ["listens on loopback", { probe: REFUSED, sockets: listening("127.0.0.1", 80) }, true],
+  ["has just begun to listen", { probe: REFUSED, sockets: listening("::", 80) }, false],
+])("a new pod that %s", (_, start, isMarked) => {
+  const { status = podStatus(runningSince(900)), probe, sockets = [], deadline } = start;
+  const initContainers = "initContainerStatuses" in status ? [{ name: "migrate" }] : [];
+  const spec = { ...probed, nodeName: "n", initContainers };
+  const [deployment, service, pod] = app("a", spec, status, 1) as [KubeObject, ...KubeObject[]];
+  Object.assign((deployment as { spec?: object }).spec!, { progressDeadlineSeconds: deadline });
+  const events = probe ? [eventOf("Pod a-0", "Unhealthy", `Readiness probe failed: ${probe}`)] : [];
+  // In a rollout, and at the first start.
+  for (const old of [[app("a").at(-1)!], []]) {
+    const snapshot = snapshotOf([deployment, service!, pod!, ...old]);
+    const messages = messagesOf({ ...snapshot, events, sockets: { "Pod a-0": sockets } });
+    expect(messages).toHaveLength(Number(isMarked));
+  }
+});
+
+test("a volume that cannot be mounted is marked before the deadline", () => {
+  const spec = podSpec({}, { nodeName: "n" });
+  const objects = app("a", spec, waiting("ContainerCreating"), 1);
+  objects[2]!.metadata.creationTimestamp = at(900);
+  const events = [eventOf("Pod a-0", "FailedMount", "no such directory")];
+  expect(messagesOf(snapshotOf(objects))).toEqual([]);
+  expect(messagesOf({ ...snapshotOf(objects), events })).toEqual(["no such directory"]);
+});
+
+test("a pod that no scheduler takes names its schedulerName", () => {
+  const objects = app("a", podSpec({}, { schedulerName: "typo" }), { phase: "Pending" });
+  expect(messagesOf(snapshotOf(objects))).toEqual([
+    expect.stringContaining("scheduler named typo"),
+  ]);
+});
+
+test("the proxy's Event names a policy, for a user who cannot evaluate the policies", () => {
+  const endpoints = [{ addresses: ["10.0.0.1"], targetRef: { name: "a-0" } }];
+  const status = podStatus({ ...runningSince(1), ready: true }, { Ready: ["True", 1] });
+  const slice = sliceOf({ ports: [{ port: 80 }], endpoints });
+  const failure = "Failed to reach Service shop/a at 10.0.0.1:80: network policies block the pod";
+  const snapshot = {
+    ...snapshotOf([...app("a", podSpec(), status, 1).slice(1), ingress, slice]),
+    events: [eventOf("Ingress a", "BackendUnreachable", failure)],
+  };
+  expect(messagesOf(snapshot)).toEqual([]);
+  expect(messagesOf({ ...snapshot, blockedPorts: undefined })).toEqual([
+    expect.stringContaining("network policies block"),
   ]);
 });
 

@@ -1,5 +1,6 @@
 // Boxes for objects, arrows for their references, and the problems that are marked on both.
 import type * as core from "../../../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../../../api/object.ts";
 import { idOfRef, type ObjectRef } from "../../../../api/rules/references/objects.ts";
 import type { Health } from "../health.ts";
 
@@ -43,6 +44,7 @@ const MAX_MESSAGE_LENGTH = 300;
 
 export class Diagram {
   readonly boxes = new Map<string, Box>();
+  readonly podHealth = new Map<KubeObject, Health>();
 
   /** Returns an object's box. Only the first call describes it. */
   box(

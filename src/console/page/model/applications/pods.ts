@@ -4,12 +4,13 @@ import {
   type ContainerFailure,
   containerFailures,
 } from "../../../../api/rules/container-failures.ts";
-import { needsAttention, podHealth } from "../health.ts";
+import { needsAttention } from "../health.ts";
 import { reasonOf } from "../reasons.ts";
 import { isRecent } from "../settling.ts";
 import { schedulingFailureOf } from "./claims.ts";
 import type { Context } from "./context.ts";
 import type { Finding } from "./diagram.ts";
+import { healthInRollout } from "./slow-start.ts";
 
 /** The scheduler's reasons that end by themselves, while a node or a volume becomes ready. */
 const PASSING_OBSTACLE = /not-ready|unreachable|unbound immediate|no nodes available/;
@@ -43,7 +44,7 @@ function describeFailure(
 /** Undefined for a pod that is healthy, or is only starting or stopping. */
 export function podProblem(context: Context, pod: core.Pod): Finding | undefined {
   const { now } = context.snapshot;
-  const health = podHealth(pod, now);
+  const health = healthInRollout(context, pod);
   if (!needsAttention(health) || awaitsItsTurn(context, pod)) return undefined;
   const { label } = health;
   if (pod.metadata.deletionTimestamp) {

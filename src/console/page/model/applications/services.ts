@@ -1,4 +1,5 @@
 // Adds a Service to the diagram, with arrows to the workloads that it selects.
+import type * as apps from "../../../../api/gen/apps/v1.ts";
 import type * as core from "../../../../api/gen/core/v1.ts";
 import { isActive } from "../../../../api/rules/pods.ts";
 import { argumentsOf, reachesNoPort } from "../../../../api/rules/references/arguments.ts";
@@ -14,6 +15,7 @@ import type { Workload } from "./owners.ts";
 import { ENDPOINT_SLICE } from "./snapshot.ts";
 import {
   isExposed,
+  isMissed,
   policyProblems,
   proxyProblem,
   routesTo,
@@ -97,6 +99,10 @@ function addAbsentPods(context: Context, box: Box, { source, selector }: Selecti
     mark(arrow, noEndpoints(context, source as core.Service, `no pod has the labels ${labels}`));
 }
 
+/** Whether a workload has no pods on purpose: scaled to zero, or a CronJob between its runs. */
+const isResting = ({ object }: Workload): boolean =>
+  object?.kind === "CronJob" || (object as apps.Deployment | undefined)?.spec.replicas === 0;
+
 function addSelection(context: Context, box: Box, selection: Selection): void {
   const { diagram, snapshot } = context;
   const service = selection.source as core.Service;
@@ -131,8 +137,9 @@ function addSelection(context: Context, box: Box, selection: Selection): void {
       ([{ pods }, { to }]) =>
         !pods.some(isActive) && problemsAt(to).length === 0 && !to.health?.isInProgress,
     );
+  const isFault = isIdle && (![...arrows.keys()].every(isResting) || isMissed(context, service));
   for (const [workload, arrow] of arrows) {
-    if (isIdle)
+    if (isFault)
       mark(arrow, noEndpoints(context, service, `${titleOf(workload.ref)} has no replicas`));
     for (const problem of problems)
       if (!problem.pod || context.workloadOf(problem.pod) === workload) mark(arrow, problem);

@@ -14,8 +14,9 @@ export interface Snapshot {
   readonly objects: ReadonlyMap<string, readonly KubeObject[]>;
   /** Warnings, and the Ingress proxy's reports of what works again. The newest is first. */
   readonly events: readonly core.Event[];
-  readonly blockedPorts: readonly Partial<BlockedPort>[];
-  /** Of the pods behind Services, as far as their nodes have told. */
+  /** Undefined if the policies could not be evaluated. */
+  readonly blockedPorts: readonly Partial<BlockedPort>[] | undefined;
+  /** As far as their nodes have told. */
   readonly sockets?: PodSockets;
   /** Milliseconds since the epoch. */
   readonly now: number;

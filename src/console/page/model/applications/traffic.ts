@@ -12,7 +12,7 @@ import { isManagedByGateway } from "../../../../api/rules/ingress-classes.ts";
 import { groupKindOf } from "../../../../api/rules/references/objects.ts";
 import { type Reference, valuesAt } from "../../../../api/rules/references/references.ts";
 import { readyEndpoints } from "../endpoints.ts";
-import { isRecent, startOfContainers } from "../settling.ts";
+import { isRecent, latestOf, startOfContainers } from "../settling.ts";
 import { type Context, keyOf } from "./context.ts";
 import type { Finding } from "./diagram.ts";
 import { INGRESS, routeKinds } from "./snapshot.ts";
@@ -23,6 +23,9 @@ const FAILURE_LIFETIME = 400_000;
 const FAILURE_CERTAINTY = 90_000;
 /** Milliseconds in which the endpoints catch up with a pod that has just stopped. */
 const ENDPOINT_DELAY = 4000;
+
+/** Milliseconds for which a pod that is stopping stays in its EndpointSlice, by default. */
+const STOPPING_TIME = 30_000;
 
 export interface TrafficProblem extends Finding {
   readonly pod?: KubeObject | undefined;
@@ -74,7 +77,7 @@ export function policyProblems(context: Context, service: core.Service): Traffic
     }
     // A policy often closes one port on purpose, such as that for metrics.
     if (!closedToPods || (routes.length === 0 && closed.size < ports.length)) return [];
-    const message = `No running pod may reach port ${port}: ${closedToPods}`;
+    const message = `No workload may reach port ${port}: ${closedToPods}`;
     return [{ ...common, tone: "busy", message, cause: `${port} ${closedToPods}` }];
   });
   return problems.sort((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
@@ -100,8 +103,8 @@ function endpointAt(
   return undefined;
 }
 
-/** The proxy's latest failure at a current endpoint, unless it has reached the Service since. */
-export function proxyProblem(context: Context, service: core.Service): TrafficProblem | undefined {
+/** The proxy's failures since it last reached the Service. */
+function recentFailures(context: Context, service: core.Service) {
   const reports = [...new Set(routesTo(context, service))]
     .flatMap((route) => context.eventsOf(route))
     .filter(({ reason }) => reason === BACKEND_UNREACHABLE || reason === BACKEND_REACHABLE)
@@ -114,17 +117,43 @@ export function proxyProblem(context: Context, service: core.Service): TrafficPr
   const recoveries = reports.filter(({ cause }) => cause === undefined).map(({ at }) => at);
   const { now } = context.snapshot;
   const since = Math.max(now - FAILURE_LIFETIME, ...recoveries);
-  for (const { address, cause, firstAt, at } of reports) {
-    const endpoint = address && cause && at > since && endpointAt(context, service, address);
+  return reports.filter(({ cause, at }) => cause !== undefined && at > since);
+}
+
+/** Whether a request from outside has found the Service without endpoints, or would do so unseen. */
+export function isMissed(context: Context, service: core.Service): boolean {
+  const routes = routesTo(context, service);
+  const isWatched =
+    routes.length > 0 && routes.every((route) => isManagedByGateway(route, "status"));
+  if (!isWatched) return isExposed(context, service);
+  const lastChange = latestOf(
+    context
+      .slicesOf(service)
+      .flatMap(({ metadata }) => metadata.managedFields ?? [])
+      .map(({ time }) => time),
+  );
+  // An older failure is from before the pods went, such as from their start.
+  const since = (Date.parse(lastChange) || 0) - STOPPING_TIME;
+  return recentFailures(context, service).some(({ address, at }) => !address && at > since);
+}
+
+/** The proxy's latest failure at a current endpoint, unless it has reached the Service since. */
+export function proxyProblem(context: Context, service: core.Service): TrafficProblem | undefined {
+  const { now, blockedPorts } = context.snapshot;
+  for (const { address, cause, firstAt, at } of recentFailures(context, service)) {
+    const endpoint = address && cause && endpointAt(context, service, address);
     if (!endpoint || now - firstAt < ENDPOINT_DELAY) continue;
     // A new container can have the address of the one that failed.
     const startedAt = endpoint.pod && startOfContainers(endpoint.pod as core.Pod);
     if (Date.parse(startedAt ?? "") > at) continue;
-    // A policy drops packets. Its own mark goes when it is repaired, and this one would stay.
-    if (endpoint.pod && (isConnectTimeout(cause) || cause.includes(BLOCKED_BY_POLICY))) continue;
+    // A policy drops packets. Its own mark goes when it is repaired, and this one would stay. So
+    // the Event counts only for a user who cannot evaluate the policies.
+    const isBlocked = cause.includes(BLOCKED_BY_POLICY);
+    if (endpoint.pod && (isBlocked ? blockedPorts : isConnectTimeout(cause))) continue;
     const message = `The Ingress proxy's last request to ${address} failed: ${cause}`;
     const tone = now - at < FAILURE_CERTAINTY ? "bad" : "busy";
-    return { ...endpoint, tone, label: "Unreachable", message, isEarly: isRecent(startedAt, at) };
+    const label = isBlocked ? "Blocked" : "Unreachable";
+    return { ...endpoint, tone, label, message, isEarly: isRecent(startedAt, at) };
   }
   return undefined;
 }

@@ -1,4 +1,5 @@
 // Adds a workload to the diagram, with its pods and the objects that they use.
+import type * as apps from "../../../../api/gen/apps/v1.ts";
 import type * as core from "../../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../../api/object.ts";
 import type { Fault, Link } from "../../../../api/rules/references/graph.ts";
@@ -17,6 +18,7 @@ import { type Context, markFault } from "./context.ts";
 import { type Box, connect, type Finding, mark, problemsAt, soften } from "./diagram.ts";
 import { templatesOf, type Workload } from "./owners.ts";
 import { podProblem } from "./pods.ts";
+import { healthInRollout } from "./slow-start.ts";
 import { workloadKinds } from "./snapshot.ts";
 
 const PVC = "PersistentVolumeClaim";
@@ -96,12 +98,23 @@ function podProblems(context: Context, box: Box, pods: readonly core.Pod[]): Fin
 }
 
 interface Scalable extends KubeObject {
-  spec: { minReadySeconds?: number };
+  spec: {
+    minReadySeconds?: number;
+    paused?: boolean;
+    updateStrategy?: apps.StatefulSetUpdateStrategy;
+  };
   status?: { observedGeneration?: number };
 }
 
+/** Whether the user has asked for pods of an older revision to stay, as for a canary. */
+function isHeld(object: KubeObject): boolean {
+  const { paused, updateStrategy: strategy } = (object as Scalable).spec;
+  return Boolean(paused || strategy?.type === "OnDelete" || strategy?.rollingUpdate?.partition);
+}
+
 /** Whether a controller is still working on a recent change, so its counts are not final. */
-function isConverging(object: KubeObject, pods: readonly core.Pod[], now: number): boolean {
+function isConverging(context: Context, object: KubeObject, pods: readonly core.Pod[]): boolean {
+  const { now } = context.snapshot;
   const { metadata, spec, status } = object as Scalable;
   const lastChange = latestOf([
     metadata.creationTimestamp,
@@ -111,7 +124,7 @@ function isConverging(object: KubeObject, pods: readonly core.Pod[], now: number
   return (
     (status?.observedGeneration ?? Number.POSITIVE_INFINITY) < (metadata.generation ?? 0) ||
     isRecent(lastChange, now, spec.minReadySeconds) ||
-    pods.some((pod) => podHealth(pod, now).isInProgress)
+    pods.some((pod) => healthInRollout(context, pod).isInProgress)
   );
 }
 
@@ -132,9 +145,10 @@ function controllerProblem(
     );
   const isStuckJob = health.label === "Running" && refusal && pods.length === 0;
   if (!needsAttention(health) && !isStuckJob) return undefined;
+  if (health.label === "Updating" && isHeld(object) && !refusal) return undefined;
   const reason = health.detail ?? refusal?.message;
   const isReported = refusal || object.kind === "Job" || (health.tone === "bad" && health.detail);
-  if (!isReported && isConverging(object, pods, context.snapshot.now)) return undefined;
+  if (!isReported && isConverging(context, object, pods)) return undefined;
   return {
     tone: reason && health.tone !== "busy" ? "bad" : "busy",
     label: isStuckJob ? "FailedCreate" : health.label,
@@ -163,6 +177,7 @@ export function addWorkload(context: Context, workload: Workload): void {
       ? context.targetBox({ target: ref, need: "start" })
       : diagram.box(ref, { health: object && workloadHealth(object, snapshot.now) });
   const pods = worstFirst(workload.pods, snapshot.now);
+  for (const pod of pods) diagram.podHealth.set(pod, healthInRollout(context, pod));
   const absence = snapshot.objects.has("/Pod") ? undefined : "unknown";
   const isBarePod = object?.kind === "Pod";
   const place = isBarePod
@@ -175,7 +190,7 @@ export function addWorkload(context: Context, workload: Workload): void {
   for (const problem of podProblems(context, box, current)) mark(place, problem);
   const isExplained =
     lacksAny(box, absence ? [...admittedKinds, ...mountedKinds] : admittedKinds) ||
-    current.some((pod) => needsAttention(podHealth(pod, snapshot.now)));
+    current.some((pod) => needsAttention(healthInRollout(context, pod)));
   const problem = controller && !isExplained && controllerProblem(context, controller, pods);
   if (problem) mark(place, problem);
 
