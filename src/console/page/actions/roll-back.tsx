@@ -13,6 +13,12 @@ import { Confirm } from "./dialog.tsx";
 /** The fields that a rollback replaces. */
 const replacedFields = ["spec.template", "metadata.annotations"];
 
+const yamlOf = (annotations: object | undefined, template: object): string =>
+  encodeYaml({
+    annotations: Object.keys(annotations ?? {}).length > 0 ? annotations : undefined,
+    template,
+  });
+
 export function RollBack(action: ActionProps) {
   const { value, problem } = useRevisions(action.kind, action.object);
   const earlier = value?.slice(1) ?? [];
@@ -22,7 +28,7 @@ export function RollBack(action: ActionProps) {
   const suggested = earlier[0]?.record.metadata.uid;
   useLayoutEffect(() => setSelected((before) => before ?? suggested), [suggested]);
   const revision = earlier.find(({ record }) => record.metadata.uid === selected);
-  const { template } = (action.object as apps.Deployment).spec;
+  const { metadata, spec } = action.object as apps.Deployment;
   const run = () =>
     patchObject(
       action,
@@ -56,9 +62,8 @@ export function RollBack(action: ActionProps) {
       )}
       {revision && (
         <DiffView
-          label="Changes to the pod template"
-          before={encodeYaml(template)}
-          after={encodeYaml(revision.template)}
+          before={yamlOf(metadata.annotations, spec.template)}
+          after={yamlOf(revision.annotations ?? metadata.annotations, revision.template)}
         />
       )}
     </Confirm>

@@ -15,6 +15,9 @@ import { linkTo } from "../ui/route.ts";
 import { type ActionProps, objectPath, patchObject } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
+/** The field has 32 bits. */
+const MAX_REPLICAS = 2 ** 31 - 1;
+
 export function Scale(action: ActionProps) {
   const path = `${objectPath(action)}/scale`;
   const { value: scale, problem } = useLoaded(
@@ -41,6 +44,7 @@ export function Scale(action: ActionProps) {
         <input
           type="number"
           min={0}
+          max={MAX_REPLICAS}
           step={1}
           required
           value={text}

@@ -2,7 +2,7 @@
 import { createContext } from "preact";
 import { useContext, useMemo } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
-import { mayList, type Rules } from "../model/access.ts";
+import { allows, mayList, type Rules } from "../model/access.ts";
 import type { Kind } from "../model/kind.ts";
 import { sendJson } from "./api.ts";
 import { cluster } from "./cluster.ts";
@@ -58,6 +58,9 @@ export interface Access {
   kinds: readonly Kind[];
   /** The IDs of the kinds that the user may list in the whole cluster. */
   clusterWide: ReadonlySet<string>;
+  inCluster: Rules;
+  /** The rules of the namespaces that were asked for. */
+  byNamespace: Map<string, Promise<Rules>>;
 }
 
 /** Allows everything until the first answer. Asks again whenever the kinds are discovered again. */
@@ -71,10 +74,30 @@ export function useReviewedAccess(kinds: readonly Kind[], namespace: string): Ac
     return {
       kinds: kinds.filter((kind) => mayList(kind.namespaced ? inNamespace : inCluster, kind)),
       clusterWide: new Set(kinds.filter((kind) => mayList(inCluster, kind)).map(({ id }) => id)),
+      inCluster,
+      byNamespace: new Map(),
     };
   }, [kinds, value]);
 }
 
-export const AccessContext = createContext<Access>({ kinds: [], clusterWide: new Set() });
+export const AccessContext = createContext<Access>({
+  kinds: [],
+  clusterWide: new Set(),
+  inCluster: {},
+  byNamespace: new Map(),
+});
 
 export const useAccess = (): Access => useContext(AccessContext);
+
+/** Whether the user may open an object. False while that is not known. */
+export function useMayGet(kind: Kind | undefined, namespace = "", name = ""): boolean {
+  const { inCluster, byNamespace } = useAccess();
+  const isAllowed = kind !== undefined && allows(inCluster, "get", kind, name);
+  const needsRules = !isAllowed && kind?.namespaced === true && namespace !== "";
+  const { value: rules } = useLoaded(async () => {
+    if (!needsRules) return undefined;
+    if (!byNamespace.has(namespace)) byNamespace.set(namespace, reviewRules(namespace));
+    return byNamespace.get(namespace);
+  }, [byNamespace, needsRules, namespace]);
+  return isAllowed || (needsRules && allows(rules ?? {}, "get", kind, name));
+}

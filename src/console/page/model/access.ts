@@ -1,4 +1,4 @@
-// What a user may list, according to a SelfSubjectRulesReview.
+// What a user may do, according to a SelfSubjectRulesReview.
 import type { Kind } from "./kind.ts";
 
 export interface Rules {
@@ -16,15 +16,22 @@ const covers = (values: readonly string[] = [], value: string): boolean =>
   values.includes(value) || values.includes("*");
 
 /** True also if the rules cannot tell, so that nothing which works is hidden. */
-export const mayList = ({ resourceRules, incomplete }: Rules, { group, plural }: Kind): boolean =>
+export const allows = (
+  { resourceRules, incomplete }: Rules,
+  verb: string,
+  { group, plural }: Kind,
+  name?: string,
+): boolean =>
   incomplete === true ||
   (resourceRules ?? []).some(
     ({ verbs, apiGroups, resources, resourceNames }) =>
-      covers(verbs, "list") &&
+      covers(verbs, verb) &&
       covers(apiGroups, group) &&
       covers(resources, plural) &&
-      !resourceNames?.length,
+      (!resourceNames?.length || resourceNames.includes(name!)),
   );
+
+export const mayList = (rules: Rules, kind: Kind): boolean => allows(rules, "list", kind);
 
 /** Rewrites the API server's refusal of a read. Returns undefined for other messages. */
 export function describeDenial(message: string): string | undefined {

@@ -14,6 +14,8 @@ export interface Revision {
   /** The ReplicaSet or ControllerRevision that records the revision. */
   record: KubeObject;
   template: core.PodTemplateSpec;
+  /** The workload's annotations after a rollback, if that replaces them. */
+  annotations?: Record<string, string>;
   images: readonly string[];
   changeCause: string | undefined;
   /** The patch that rolls the workload back to this revision. */
@@ -60,6 +62,7 @@ function fromReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revisi
     number: Number(recorded[REVISION]),
     record,
     template,
+    annotations,
     images: imagesOf(template),
     changeCause: recorded[CHANGE_CAUSE],
     undoPatch: { type: "json", body },

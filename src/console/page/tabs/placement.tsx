@@ -6,8 +6,7 @@ import { plural } from "../../../platform/plural.ts";
 import type { ExplainSchedulingResponse } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { useLoaded } from "../client/objects.ts";
 import { callCluster, type ProtoJson } from "../client/rpc.ts";
-import { Alert } from "../ui/parts.tsx";
-import { linkTo } from "../ui/route.ts";
+import { Alert, objectLink } from "../ui/parts.tsx";
 import { ScrollArea } from "../ui/scroll-area.tsx";
 import type { TabProps } from "../ui/tab.ts";
 
@@ -42,9 +41,7 @@ function Verdict({
     <>
       <p>
         {nodeName ? (
-          <>
-            Scheduled on <a href={linkTo("nodes", undefined, nodeName)}>{nodeName}</a>.{" "}
-          </>
+          <>Scheduled on {objectLink("Node", nodeName)}. </>
         ) : (
           <strong class="busy">Not scheduled. </strong>
         )}
@@ -105,8 +102,7 @@ export function SchedulingTab({ object: { metadata, spec } }: TabProps<core.Pod>
                 .map(({ name: node = "", current, total, refused = [], scores = {} }) => (
                   <tr key={node}>
                     <td>
-                      <a href={linkTo("nodes", undefined, node)}>{node}</a>{" "}
-                      {current && <small>current</small>}
+                      {objectLink("Node", node)} {current && <small>current</small>}
                     </td>
                     {feasible.length > 0 && <td class="number">{total}</td>}
                     {hasRejected && (

@@ -2,6 +2,7 @@
 // The pieces that views are built from.
 import { type ComponentChildren, Fragment } from "preact";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
+import { useMayGet } from "../client/access.ts";
 import { useKinds } from "../client/discover.ts";
 import { describeDenial } from "../model/access.ts";
 import type { Health } from "../model/health.ts";
@@ -151,14 +152,11 @@ interface ObjectLinkProps {
   withKind?: boolean;
 }
 
-/**
- * Renders a link to an object, or its name as plain text if the cluster does not serve the kind.
- */
+/** Renders a link to an object, or its name as plain text if the user could not open it. */
 export function ObjectLink({ to, namespace, tab, withKind }: ObjectLinkProps) {
   const kind = kindOf(useKinds(), to);
-  const href =
-    kind &&
-    linkTo(kind.id, kind.namespaced ? (to.namespace ?? namespace) : undefined, to.name, tab);
+  const within = kind?.namespaced ? (to.namespace ?? namespace) : undefined;
+  const href = useMayGet(kind, within, to.name) && linkTo(kind!.id, within, to.name, tab);
   return (
     <>
       {withKind && <small>{kind?.kind ?? to.kind} </small>}

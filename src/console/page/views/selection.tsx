@@ -29,6 +29,8 @@ export interface Selection {
    */
   marked(): Row[];
   mark(rows: readonly Row[], isMarked: boolean): void;
+  /** Also unmarks the rows that the filter hides. */
+  clear(): void;
   openMenu(row: Row): void;
   /** Asks to delete the marked rows, or else the current one. */
   confirmDelete(): void;
@@ -81,6 +83,10 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
       for (const { uid } of some) uids.marked[isMarked ? "add" : "delete"](uid);
       render();
     },
+    clear() {
+      uids.marked.clear();
+      render();
+    },
     openMenu(row) {
       selection.setCurrent(row);
       open(row);
@@ -107,7 +113,7 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
       // Otherwise the row's own permissions decide, below.
       else if (isDeletion && (hasMarked || (row && permissions.allows(deletion))))
         selection.confirmDelete();
-      else if (key === "Escape" && hasMarked) selection.mark(rows, false);
+      else if (key === "Escape" && hasMarked) selection.clear();
       // The key is used up, or the browser would take Ctrl+D for a bookmark.
       else if (!row) return action !== undefined;
       else if (action || key === "a") open(row, action);
@@ -156,7 +162,7 @@ export function SelectionBar({ kind, selection }: { kind: Kind; selection: Selec
           Delete
         </button>
       )}
-      <button type="button" onClick={() => selection.mark(marked, false)}>
+      <button type="button" onClick={selection.clear}>
         Clear selection
       </button>
     </div>

@@ -2,6 +2,7 @@
 // The contents of a box, and of a mark.
 import type * as core from "../../../../api/gen/core/v1.ts";
 import { titleOf } from "../../../../api/rules/references/objects.ts";
+import { useMayGet } from "../../client/access.ts";
 import { useKinds } from "../../client/discover.ts";
 import type { Box, Problem } from "../../model/applications/diagram.ts";
 import { backend } from "../../model/backend.ts";
@@ -56,7 +57,8 @@ function PodCounts({ pods }: { pods: readonly core.Pod[] }) {
 
 function Name({ of: { ref, absence } }: { of: Box }) {
   const kind = useKinds().find(({ group, kind }) => kind === ref.kind && group === ref.group);
-  return kind && (!absence || absence === "unknown") ? (
+  const mayGet = useMayGet(kind, ref.namespace, ref.name);
+  return kind && mayGet && (!absence || absence === "unknown") ? (
     <a class="name" href={linkTo(kind.id, ref.namespace, ref.name)}>
       {ref.name}
     </a>
