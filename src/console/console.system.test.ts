@@ -12,15 +12,16 @@ import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { type BrowserPage, openPage } from "../testing/browser.ts";
 import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
-import { untilTrue } from "../testing/until.ts";
+import { eventually, untilTrue } from "../testing/until.ts";
 import { CLUSTER_INFO_PATH } from "./protocol.ts";
 import { type ConsoleCommand, startConsoleCommand } from "./testing/command.ts";
-import { type User, userOf } from "./testing/user.ts";
+import { picture, type User, userOf } from "./testing/user.ts";
 
+const ACCOUNTS = "/api/v1/namespaces/kube-system/serviceaccounts";
 const historyDir = mkdtempSync(join(tmpdir(), "kubun-history-"));
 let s: TestApiServer;
 let shipped: ConsoleCommand;
-let kubelet: AsyncDisposable;
+let kubelet: Awaited<ReturnType<typeof startKubelet>>;
 const startCommand = async (): Promise<ConsoleCommand> =>
   startConsoleCommand([
     executable,
@@ -127,7 +128,14 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
             name: "v1",
             served: true,
             storage: true,
-            additionalPrinterColumns: [{ name: "Color", type: "string", jsonPath: ".color" }],
+            additionalPrinterColumns: [
+              ...["Color", "Every", "Kubernetes"].map((name) => ({
+                name,
+                type: "string",
+                jsonPath: `.${name.toLowerCase()}`,
+              })),
+              { name: "Age", type: "date", jsonPath: ".since" },
+            ],
             schema: {
               openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
             },
@@ -162,6 +170,30 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("This Mark was deleted.");
   });
 
+  test("a custom resource's columns sort, filter and age as they are defined", async () => {
+    const marks = "/apis/example.com/v1/namespaces/kube-public/marks";
+    const since = new Date(Date.now() - 30.5 * 86_400_000).toISOString();
+    for (const [name, every, kubernetes] of [
+      ["a", "1m", "1.30"],
+      ["b", "500ms", "1.3"],
+      ["c", "30s", "1.9"],
+    ])
+      await create(marks, { metadata: { name }, every, kubernetes, since });
+    await using tab = await page.openTab(page.url());
+    await userOf(tab).signIn("ann-1");
+    for (const [query, names] of [
+      ["sort=Every", ["b", "c", "a"]],
+      ["filter=kubernetes%3D1.30", ["a"]],
+      ["filter=age%3D30d", ["a", "b", "c"]],
+    ] as const) {
+      await userOf(tab).navigate(`#/marks.example.com?namespace=kube-public&${query}`);
+      await eventually(async () =>
+        expect(await tab.locator(".rows a").allTextContents()).toEqual([...names]),
+      );
+    }
+    expect((await read(`${marks}/a`)).kubernetes).toBe("1.30");
+  });
+
   test("a YAML edit is applied after its dry run was reviewed", async () => {
     const maps = "/api/v1/namespaces/default/configmaps";
     await s.call("POST", maps, { metadata: { name: "settings" }, data: { color: "red" } });
@@ -190,11 +222,11 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await s.call("GET", path)).body.data).toEqual({ color: "blue", size: "large" });
   });
 
-  test("an object is created from YAML after a successful dry run", async () => {
+  test("an object is created from YAML", async () => {
     await go("#/configmaps");
     await page.click(".bar a");
     await page.until("document.querySelector('.cm-content')");
-    await user.click("Create");
+    await user.click("Apply");
     await shows("name or generateName is required");
     await page.click(".cm-content");
     await press("Control+End");
@@ -204,9 +236,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await press("Escape");
     for (let i = 0; i < 4; i++) await press("Backspace");
     await type("data: {a: b}");
-    await user.click("Dry run");
-    await shows("The dry run succeeded.");
-    await user.click("Create");
+    await user.click("Apply");
     await page.until("location.hash === '#/configmaps/default/made'");
     expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/made")).body.data).toEqual({
       a: "b",
@@ -233,10 +263,10 @@ items:
     await page.until("document.querySelector('.cm-content')");
     for (const [field, outcome] of [
       ["weight", 'Line 13: unknown field "weight"'],
-      ["size", "Created CustomResourceDefinition boxes.example.com, Box a, Box b."],
+      ["size", "Applied CustomResourceDefinition boxes.example.com, Box a, Box b."],
     ] as const) {
       await user.edit(manifest(field));
-      await user.click("Create");
+      await user.click("Apply");
       await shows(outcome);
     }
     expect((await read("/apis/example.com/v1/boxes/b")).size).toBe(2);
@@ -298,6 +328,91 @@ items:
     await user.click("configmaps / default / weather");
     for (const text of ["by kubernetes-admin", "-   sky: blue", "+   sky: gray"]) await shows(text);
     expect(await user.accessibilityProblems({})).toEqual([]);
+  });
+
+  /** Returns the token of a new ServiceAccount of kube-system, which is an administrator. */
+  const adminToken = async (name: string): Promise<string> => {
+    await create(ACCOUNTS, { metadata: { name } });
+    await create("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+      metadata: { name },
+      roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+      subjects: [{ kind: "ServiceAccount", namespace: "kube-system", name }],
+    });
+    return (await create(`${ACCOUNTS}/${name}/token`, { spec: {} })).status.token;
+  };
+
+  test("the history of a namespace shows the ServiceAccount that deleted it", async () => {
+    const headers = { authorization: `Bearer ${await adminToken("admin-user")}` };
+    await create("/api/v1/namespaces", { metadata: { name: "gone" } });
+    await create("/api/v1/namespaces/gone/configmaps", { metadata: { name: "lost" } });
+    for (const path of ["gone/configmaps/lost", "gone"])
+      await fetch(`${s.server}/api/v1/namespaces/${path}`, {
+        method: "DELETE",
+        headers,
+        tls: { ca: s.ca },
+      });
+    expect((await read("/api/v1/namespaces/gone")).status.phase).toBe("Terminating");
+    await go("#/?namespace=gone");
+    await go("#/history");
+    await eventually(async () =>
+      expect(
+        await page
+          .locator(".timeline li", { hasText: "admin-user" })
+          .locator("a")
+          .allTextContents(),
+      ).toEqual(["namespaces / gone", "configmaps / gone / lost"]),
+    );
+    await picture(page, "history");
+    await go("#/");
+  });
+
+  /** Opens a terminal and starts the draft of a Secret. Resolves when the shell's socket closes. */
+  async function startWork(tab: BrowserPage): Promise<{ closed: Promise<unknown> }> {
+    const socket = tab.waitForEvent("websocket");
+    await userOf(tab).navigate("#/pods/default/p/terminal");
+    const closed = (await socket).waitForEvent("close");
+    await tab.click(".shell");
+    await tab.keyboard.type("x");
+    await tab.waitForText("got x");
+    await userOf(tab).navigate("#/secrets?new=&filter=private");
+    await userOf(tab).edit("hunter2");
+    await tab.waitForText("Unsaved");
+    return { closed };
+  }
+
+  test("when a token is revoked, the next user of the tab gets neither shell nor draft", async () => {
+    await using tab = await page.openTab(page.url());
+    await userOf(tab).signIn(await adminToken("leaving"));
+    const { closed } = await startWork(tab);
+    const shells = kubelet.commands.length;
+    await s.call("DELETE", `${ACCOUNTS}/leaving`);
+    await closed;
+    await tab.waitForText("The token is not valid");
+    await userOf(tab).signIn("bob-1");
+    await userOf(tab).navigate("#/secrets?new=");
+    await tab.waitForText("kind: Secret");
+    expect(await tab.innerText("body")).not.toMatch(/hunter2|Unsaved|Terminal/);
+    expect(kubelet.commands).toHaveLength(shells);
+  });
+
+  test("Sign out with a token ends a copy of the tab, and one that was away", async () => {
+    await using tab = await page.openTab(page.url());
+    await userOf(tab).signIn(await adminToken("copied"));
+    const stored = await tab.evaluate<string>("JSON.stringify(sessionStorage)");
+    const restore = `Object.assign(sessionStorage, ${stored}); location.reload()`;
+    await using copy = await page.openTab(tab.url());
+    await copy.waitForText("bearer token");
+    await copy.evaluate(restore);
+    await copy.waitForText("Sign out");
+    const { closed } = await startWork(copy);
+    await userOf(tab).click("Sign out");
+    await closed;
+    await copy.waitForText("bearer token");
+    await Promise.all([copy.waitForEvent("load"), copy.evaluate(restore)]);
+    await copy.waitForText("bearer token");
+    expect(await copy.evaluate("sessionStorage.length")).toBe(0);
+    // Another user's tab stays.
+    await shows("Sign out");
   });
 
   test("a pod has a log and an interactive terminal", async () => {
@@ -570,6 +685,10 @@ items:
       phase: "Running",
       conditions: [{ type: "Ready", status: "True" }],
     });
+    await create(pods, {
+      metadata: { name: "x".repeat(63), annotations: { "kubernetes.io/config.mirror": "" } },
+      spec: { nodeName: "old", containers },
+    });
     await create(budgets, {
       metadata: { name: "one" },
       spec: { minAvailable: 1, selector: { matchLabels: labels } },
@@ -589,6 +708,9 @@ items:
     await user.click("Drain");
     await shows("Blocks the drain: has no controller");
     await page.until("document.querySelector('dialog [type=submit]').disabled");
+    await picture(page, "drain");
+    const overflow = (table: Element) => table.scrollWidth - table.parentElement!.clientWidth;
+    expect(await page.locator("dialog table").evaluate(overflow)).toBe(0);
     await page.check("[name=force]");
     await user.click("Drain");
     await shows("Retrying: The disruption budget one needs 1 healthy pods");

@@ -7,7 +7,8 @@ import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
 import { eventually } from "../testing/until.ts";
 import { startConsoleCommand } from "./testing/command.ts";
-import { userOf } from "./testing/user.ts";
+import { marksOn } from "./testing/drawing.ts";
+import { picture, userOf } from "./testing/user.ts";
 
 const PODS = "/api/v1/namespaces/default/pods";
 const REVIEWS = /selfsubjectaccessreviews/;
@@ -120,6 +121,16 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     }
   });
 
+  test("a viewer gets no link to a node that they may not read", async () => {
+    for (const page of [admin, viewer]) {
+      await userOf(page).navigate("#/pods/default/web");
+      await page.locator("dt", { hasText: /^Node$/ }).waitFor();
+      await eventually(async () =>
+        expect(await page.locator("main a[href^='#/nodes']").count()).toBe(Number(page === admin)),
+      );
+    }
+  });
+
   test("a simulated pod says why it has no terminal, debugger or port", async () => {
     await createPod("fake", { hostIP: "250.0.0.1", hostIPs: [{ ip: "250.0.0.1" }] });
     await userOf(admin).navigate("#/pods/default/fake/terminal");
@@ -144,6 +155,75 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await userOf(admin).navigate("#/applications?namespace=default");
     await admin.waitForText("Broken: Service nodeport has no ready endpoints");
     await admin.waitForText("Warning: Service clusterip has no ready endpoints");
+  });
+
+  test("a slow start and a CronJob's database get no mark, and a failing probe does", async () => {
+    const create = async (group: string, plural: string, object: object, status?: object) => {
+      const path = `${group}/namespaces/kube-public/${plural}`;
+      const { body } = await s.call("POST", path, object);
+      const own = `${path}/${body.metadata.name}/status`;
+      if (status) await s.call("PATCH", own, { status }, "application/merge-patch+json");
+      return body;
+    };
+    const metadata = { name: "db", labels: { app: "db" } };
+    const spec = { nodeName: "n", containers: [{ name: "c", image: "app:1" }] };
+    await create("/api/v1", "serviceaccounts", { metadata: { name: "default" } });
+    const ready = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+    await create("/api/v1", "pods", { metadata, spec }, { ...ready, podIP: "10.0.0.2" });
+    const ports = [{ port: 80 }];
+    await create("/api/v1", "services", { metadata, spec: { selector: metadata.labels, ports } });
+    await create("/apis/discovery.k8s.io/v1", "endpointslices", {
+      metadata: { name: "db", labels: { "kubernetes.io/service-name": "db" } },
+      addressType: "IPv4",
+      ports,
+      endpoints: [{ addresses: ["10.0.0.2"], targetRef: { name: "db" } }],
+    });
+    const labels = { app: "backup" };
+    await create("/apis/networking.k8s.io/v1", "networkpolicies", {
+      metadata,
+      spec: { podSelector: {}, ingress: [{ from: [{ podSelector: { matchLabels: labels } }] }] },
+    });
+    const readinessProbe = { httpGet: { port: 80 }, periodSeconds: 1 };
+    const slow = await create(
+      "/api/v1",
+      "pods",
+      {
+        metadata: { name: "slow" },
+        spec: { ...spec, containers: [{ ...spec.containers[0], readinessProbe }] },
+      },
+      {
+        phase: "Running",
+        containerStatuses: [
+          { name: "c", state: { running: { startedAt: new Date().toISOString() } } },
+        ],
+      },
+    );
+    await using tab = await admin.openTab(admin.url());
+    await tab.clock.setSystemTime(Date.now() + 90_000);
+    await userOf(tab).waitForLoad();
+    await userOf(tab).navigate("#/applications?namespace=kube-public");
+    const marksAre = (...parts: string[]) =>
+      eventually(async () =>
+        expect(await marksOn(tab)).toEqual(parts.map((part) => expect.stringContaining(part))),
+      );
+    await marksAre("No workload may reach port 80");
+    const template = { metadata: { labels }, spec: { ...spec, restartPolicy: "Never" } };
+    await create("/apis/batch/v1", "cronjobs", {
+      metadata: { name: "backup" },
+      spec: { schedule: "@daily", jobTemplate: { spec: { template } } },
+    });
+    await tab.waitForText("CronJob");
+    await marksAre();
+    await picture(tab, "healthy");
+    await create("/api/v1", "events", {
+      metadata: { name: "probe" },
+      involvedObject: { namespace: "kube-public", uid: slow.metadata.uid },
+      type: "Warning",
+      reason: "Unhealthy",
+      message: "Readiness probe failed: HTTP probe failed with statuscode: 404",
+    });
+    await marksAre("statuscode: 404");
+    await tab.clock.setSystemTime(Date.now());
   });
 
   test("the warning that a kind is deprecated stays with that kind", async () => {

@@ -10,7 +10,7 @@ import { lacks } from "../testing/needs.ts";
 import { freePort } from "../testing/ports.ts";
 import { eventually } from "../testing/until.ts";
 import { startConsoleCommand } from "./testing/command.ts";
-import { type User, userOf } from "./testing/user.ts";
+import { picture, type User, userOf } from "./testing/user.ts";
 
 const CORE = "/api/v1/namespaces/default";
 const MAPS = `${CORE}/configmaps`;
@@ -75,47 +75,118 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await page.locator(".difference").waitFor();
   };
 
-  test("Apply sends a text again that it has sent before", async () => {
-    await create("/api/v1/namespaces", { metadata: { name: "other" } });
-    const text = (value: string) =>
-      ["a", "b"]
-        .map(
-          (name) =>
-            `{apiVersion: v1, kind: ConfigMap, metadata: {name: ${name}}, data: {value: ${value}}}`,
-        )
-        .join("\n---\n");
-    const apply = async (path: string, value: string) => {
-      await user.click("Apply");
-      await eventually(async () => expect((await read(path)).data).toEqual({ value }));
-      await shows("Applied ConfigMap a, ConfigMap b.");
+  const applyAndConfirm = async (line: string) => {
+    await user.click("Apply");
+    await shows(line);
+    await picture(page, "review");
+    await user.click("Confirm");
+    await shows("Applied ");
+  };
+  const shop = (port: number, mountPath: string, value = '"5"') => `apiVersion: apps/v1
+kind: Deployment
+metadata: {name: shop}
+spec:
+  selector: {matchLabels: {app: shop}}
+  template:
+    metadata: {labels: {app: shop}}
+    spec:
+      volumes: [{name: data, emptyDir: {}}]
+      containers:
+      - name: c
+        image: app:1
+        ports: [{containerPort: ${port}}]
+        volumeMounts: [{name: data, mountPath: ${mountPath}}]
+        env:
+        - {name: WORKERS, value: ${value}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: shop}
+spec: {type: NodePort, ports: [{port: ${port}, nodePort: 30080}]}`;
+
+  test("a second Apply shows its changes, and leaves only the new port and mount", async () => {
+    const stored = async () => {
+      const [{ ports, volumeMounts }] = (await read(`${APPS}/deployments/shop`)).spec.template.spec
+        .containers;
+      return [...ports, ...volumeMounts, ...(await read(`${CORE}/services/shop`)).spec.ports];
     };
-    await user.navigate("#/configmaps?new=");
-    for (const value of ["one", "two", "one"]) {
-      await user.edit(text(value));
-      await apply(`${MAPS}/b`, value);
-    }
-    await s.call("DELETE", `${MAPS}/b`);
-    await apply(`${MAPS}/b`, "one");
-    await user.fill("main input[type=text]", "other");
-    await apply("/api/v1/namespaces/other/configmaps/b", "one");
-    await user.click("Create");
-    await shows('configmaps "b" already exists');
+    const expected = (port: number, mountPath: string) => [
+      { containerPort: port },
+      { mountPath },
+      { port, nodePort: 30_080 },
+    ];
+    await user.navigate("#/deployments.apps?new=");
+    await user.edit(shop(80, "/a"));
+    await user.click("Apply");
+    await shows("Applied Deployment shop in default, Service shop in default.");
+    await user.edit(shop(81, "/b"));
+    await user.click("Apply");
+    await shows("Change Service shop in default");
+    expect(await stored()).toMatchObject(expected(80, "/a"));
+    await user.edit(shop(82, "/c"));
+    expect(await page.locator(".review").count()).toBe(0);
+    await applyAndConfirm("+         - containerPort: 82");
+    expect(await stored()).toMatchObject(expected(82, "/c"));
+    await s.call("DELETE", `${CORE}/services/shop`);
+    await user.click("Apply");
+    await eventually(async () => expect(await exists(`${CORE}/services/shop`)).toBe(true));
   });
 
-  test("a dry run accepts a manifest with its own Namespace, and says what it left out", async () => {
-    const text = (namespace: string) => `{apiVersion: v1, kind: Namespace, metadata: {name: blog}}
----
-{apiVersion: v1, kind: ConfigMap, metadata: {name: posts, namespace: ${namespace}}}`;
-    await user.navigate("#/namespaces?new=");
-    await user.edit(text("blgo"));
-    await user.click("Dry run");
-    await shows('Line 3: namespaces "blgo" not found');
-    await user.edit(text("blog"));
-    await user.click("Dry run");
-    await shows("The dry run succeeded. Not fully checked");
-    await shows("ConfigMap posts.");
-    expect(await exists("/api/v1/namespaces/blog")).toBe(false);
+  test("a number in place of a string is marked at its line, which the search finds", async () => {
+    await user.edit(shop(83, "/c", "5"));
+    await user.click("Apply");
+    await shows(
+      'Line 16: spec.template.spec.containers[0].env[0].value: must be a string; write "5"',
+    );
+    expect(await page.innerText(".cm-problem")).toContain("WORKERS");
+    expect((await read(`${CORE}/services/shop`)).spec.ports[0].port).toBe(82);
+    await user.click(page.locator(".cm-line").first());
+    await user.press("Control+f");
+    await page.keyboard.type("PORT:");
+    await user.press("Enter");
+    await shows("2 of 3");
+    await picture(page, "mistake");
+    await user.press("Escape");
+    expect(await page.evaluate<string>("String(getSelection())")).toBe("port:");
     await user.click("Discard");
+  });
+
+  test("every object of a draft goes to the namespace that is shown", async () => {
+    for (const name of ["c1", "c2"]) await create("/api/v1/namespaces", { metadata: { name } });
+    await user.navigate("#/configmaps?namespace=c1&new=");
+    await page.reload();
+    await user.edit(textOf(["a", "b"]));
+    await user.fill("#namespace", "c2");
+    await user.navigate("#/configmaps?namespace=c2");
+    await user.click("Create");
+    await shows("in the namespace c2");
+    await user.click("Apply");
+    await shows("Applied ConfigMap a in c2, ConfigMap b in c2.");
+    const { items } = await read("/api/v1/configmaps?fieldSelector=metadata.name=b");
+    expect(items).toMatchObject([{ metadata: { namespace: "c2" } }]);
+    await user.fill("#namespace", "");
+  });
+
+  test("a Secret's value is edited as text, and a word under data needs a confirmation", async () => {
+    await user.navigate("#/secrets?new=");
+    await user.edit("{apiVersion: v1, kind: Secret, metadata: {name: login}, data: {user: root}}");
+    await user.click("Apply");
+    await shows("data.user is read as base64");
+    expect(await exists(`${CORE}/secrets/login`)).toBe(false);
+    await user.edit(
+      "{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {user: root}}",
+    );
+    await user.click("Apply");
+    await user.click("YAML");
+    await user.click("Show as text");
+    await shows("user: root");
+    await setValue("user", "admin");
+    await review();
+    await shows("-   user: root\n+   user: admin");
+    await picture(page, "secret");
+    await user.click("Apply");
+    await shows("Applied.");
+    expect((await read(`${CORE}/secrets/login`)).data).toEqual({ user: btoa("admin") });
   });
 
   test("a pasted copy without a resourceVersion undoes no change that came after the review", async () => {
@@ -193,7 +264,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     const path = await openDeployment("invalid", "yaml");
     for (const [value, message] of [
       ["-1", "spec.replicas: Invalid value: -1: must be greater than or equal to 0"],
-      ["many", ""],
+      ["many", "spec.replicas: must be a whole number"],
     ] as const) {
       const line = await setValue("replicas", value);
       await user.click("Review changes");
@@ -247,6 +318,8 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     });
     await user.click("Scale");
     await shows("It is now set to 1. HorizontalPodAutoscaler auto may change this");
+    await user.fill("dialog input", "99999999999");
+    expect(await page.locator("dialog input:invalid").count()).toBe(1);
     await user.fill("dialog input", "2");
     await patch(path, { spec: { replicas: 3 } });
     await user.click("Scale");
@@ -286,8 +359,11 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       });
     await addRevision(1, "app:0");
     await addRevision(2, "app:1");
+    await patch(path, { metadata: { annotations: { ticket: "7" } } });
+    await shows("1 annotation");
     await user.click("Roll back");
-    await shows("-   - image: app:1\n+   - image: app:0");
+    await shows('-   ticket: "7"');
+    await shows("-     - image: app:1\n+     - image: app:0");
     await patch(path, { spec: specOf("rolled", "app:7") });
     for (let revision = 3; revision <= 12; revision++) await addRevision(revision, "app:7");
     await shows("The current revision is 12.");
@@ -298,7 +374,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       page.locator(selector).evaluate((element) => element.getBoundingClientRect().bottom);
     for (const part of ["[role=alert]", "[type=submit]"])
       expect(await bottomOf(`dialog ${part}`)).toBeLessThan(await bottomOf("dialog"));
-    await shows("-   - image: app:7\n+   - image: app:0");
+    await shows("-     - image: app:7\n+     - image: app:0");
     expect((await read(path)).spec.template).toMatchObject(templateOf("rolled", "app:7"));
     await user.click("Roll back");
     await shows("Rollback to revision 1 started.");
@@ -335,8 +411,8 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
   const holdThirdWrite = async () => {
     const { promise, resolve } = Promise.withResolvers<void>();
     let count = 0;
-    await page.route(/configmaps\/(?!.*dryRun)/, async (route) => {
-      if (++count === 3) await promise;
+    await page.route(/configmaps[/?](?!.*dryRun)/, async (route) => {
+      if (route.request().method() !== "GET" && ++count === 3) await promise;
       await route.continue();
     });
     return () => {
@@ -375,7 +451,9 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     const names = fiveMaps("lost");
     await user.navigate("#/configmaps?new=");
     await user.edit(textOf(names));
-    await page.route(/lost-2(?!.*dryRun)/, (route) => route.abort());
+    await page.route(/configmaps\?(?!.*dryRun)/, (route) =>
+      route.request().postData()?.includes("lost-2") ? route.abort() : route.continue(),
+    );
     await user.click("Apply");
     await shows("The change may or may not be stored. Stored 1 of 5 objects.");
     await page.unrouteAll();
@@ -399,7 +477,11 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await release();
     await shows("Stopped. The deletion of 3 of 5 ConfigMaps was already accepted.");
     expect(await existing(names)).toEqual([false, false, false, true, true]);
+    await user.fill("input[type=search]", "bulk-4");
     await user.click("Clear selection");
+    await user.fill("input[type=search]", "bulk-");
+    await shows("bulk-5");
+    expect(await page.locator(".rows :checked").count()).toBe(0);
   });
 
   test("an edit that adds a variable keeps the one that someone else adds", async () => {
@@ -518,7 +600,17 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect(await echoes(port)).toBe(true);
   });
 
+  test("a tab that is reloaded while the cluster is down signs in when it is back", async () => {
+    await page.route(/\/apis?\b/, (route) => route.fulfill({ status: 502, body: "It is down" }));
+    await page.reload();
+    await shows("It is down. Trying again.");
+    expect(await page.locator("#token").count()).toBe(0);
+    await page.unrouteAll();
+    await shows("Sign out");
+  });
+
   test("signing out in one tab ends the terminal, the list and the forward of another", async () => {
+    const token = await page.evaluate<string>("localStorage.getItem('kubun-session')");
     const port = await forward("#/pods/default/p");
     expect(await echoes(port)).toBe(true);
     await using terminal = await page.openTab(
@@ -531,9 +623,22 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await create(`${CORE}/secrets`, { metadata: { name: "before" } });
     await list.waitForText("before");
     page.once("dialog", (question) => question.accept());
+    // The network is cut at first.
+    let isCut = true;
+    await page
+      .context()
+      .route("**/console/session", (route) => (isCut ? route.abort() : route.continue()));
     await user.click("Sign out");
-    await shows("press Enter in the terminal");
-    expect(await echoes(port)).toBe(false);
+    await shows("The session has not ended yet");
+    await picture(page, "not-ended");
     for (const tab of [terminal, list]) await tab.waitForText("press Enter in the terminal");
+    expect(await echoes(port)).toBe(true);
+    await page.reload();
+    await shows("The session has not ended yet");
+    isCut = false;
+    await page.until("!document.querySelector('#problem')");
+    expect(await echoes(port)).toBe(false);
+    const headers = { authorization: `Bearer ${token}` };
+    expect((await fetch(new URL("/api", page.url()), { headers })).status).toBe(401);
   });
 });

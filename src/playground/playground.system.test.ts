@@ -102,9 +102,9 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await user.click(link);
     await page.until("document.querySelector('.cm-content')");
   };
-  const createFromYaml = async (yaml: string, button = "Create"): Promise<void> => {
+  const createFromYaml = async (yaml: string): Promise<void> => {
     await user.edit(yaml);
-    await user.click(button);
+    await user.click("Apply");
   };
   const minutesAhead = async (): Promise<number> => {
     await page.until("document.querySelector('.cluster-controls > button:enabled')");
@@ -146,7 +146,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await host.stop(true);
     await (await page.context().newCDPSession(page)).send("Network.clearBrowserCache");
     await openEditor("Create from YAML");
-    await user.click("Create");
+    await user.click("Apply");
     await page.waitForText("3/3 ready");
     await openEditor("Create from YAML");
     await createFromYaml(
@@ -154,12 +154,12 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
         "  name: hello\nspec:",
         "  name: hello\n  labels: { pasted: twice }\nspec:",
       ),
-      "Apply",
     );
+    await user.click("Confirm");
     await page.until("location.hash.endsWith('/hello')");
     await page.waitForText("twice");
     await openEditor("Try a CRD");
-    await user.click("Create");
+    await user.click("Apply");
     await page.until(
       "document.querySelector('.problems')?.textContent.includes('min must not exceed max')",
     );
@@ -177,14 +177,15 @@ spec: {ingressClassName: ${className}, defaultBackend: {service: {name: web, por
 kind: NetworkPolicy
 metadata: {name: web}
 spec: {podSelector: {}}`;
-    for (const [yaml, marks] of [
-      [ingress("kubun"), ""],
-      [ingress("nginx"), "Ingress web to IngressClass nginx"],
-      [ingress("kubun"), ""],
-      [policy, "Service web to Deployment web"],
+    for (const [yaml, exists, marks] of [
+      [ingress("kubun"), false, ""],
+      [ingress("nginx"), true, "Ingress web to IngressClass nginx"],
+      [ingress("kubun"), true, ""],
+      [policy, false, "Service web to Deployment web"],
     ] as const) {
       await openEditor("Create from YAML");
-      await createFromYaml(yaml, "Apply");
+      await createFromYaml(yaml);
+      if (exists) await user.click("Confirm");
       await page.until("location.hash.endsWith('/web')");
       await user.click("Applications");
       await page.waitForText("6 Running");
@@ -279,7 +280,7 @@ webhooks:
     sideEffects: None`);
     await page.until("location.hash.endsWith('/outside')");
     await openEditor("Create from YAML");
-    await user.click("Create");
+    await user.click("Apply");
     await page.waitForText("failed calling webhook");
     expect(connections).toBe(0);
   });

@@ -30,7 +30,6 @@ import {
 import { HistoryView } from "./views/history.tsx";
 import { ObjectView, parentLink } from "./views/object-view.tsx";
 import { Overview } from "./views/overview.tsx";
-import { TableView } from "./views/table-view.tsx";
 
 /**
  * A view that is not part of the console, such as the playground's. It comes first in the sidebar.
@@ -47,6 +46,7 @@ const CreateView = lazy(async () => (await import("./views/new-view.tsx")).Creat
 const Flows = lazy(async () => (await import("./views/flows.tsx")).Flows);
 const Network = lazy(async () => (await import("./views/network.tsx")).Network);
 const Reachability = lazy(async () => (await import("./views/reachability.tsx")).Reachability);
+const TableView = lazy(async () => (await import("./views/table-view.tsx")).TableView);
 
 const NAMESPACE_KEY = "kubun-namespace";
 
@@ -128,8 +128,7 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
   if (!kind) return <p role="alert">The cluster has no resource type “{route.kind}”.</p>;
   if (route.name)
     return <ObjectView kind={kind} namespace={route.namespace} name={route.name} tab={route.tab} />;
-  if (route.query.has("new"))
-    return <CreateView kind={kind} namespace={route.query.get("namespace") ?? ""} />;
+  if (route.query.has("new")) return <CreateView kind={kind} />;
   return <TableView kind={kind} query={route.query} />;
 }
 

@@ -1,4 +1,5 @@
 // What a user does in the console: with the mouse, or with a finger on a touch screen.
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Locator } from "playwright-core";
 import type { BrowserPage } from "../../testing/browser.ts";
@@ -28,6 +29,12 @@ export interface User {
 
 const RENDERED =
   "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))";
+
+/** Saves a screenshot, if KUBUN_PICTURES names a directory. */
+export async function picture(page: BrowserPage, name: string): Promise<void> {
+  const dir = process.env.KUBUN_PICTURES;
+  if (dir) await page.screenshot({ path: join(dir, `${name}.png`) });
+}
 
 export function userOf(page: BrowserPage): User {
   /** An open dialog makes the rest of the page inert. */

@@ -108,7 +108,7 @@ function Home() {
   const example = examples.find(({ kindName }) => kindName === query.get("example"));
   const kind = useKinds().find((candidate) => candidate.kind === example?.kindName);
   return example && kind ? (
-    <CreateView key={kind.id} kind={kind} namespace="default" template={example.yaml} />
+    <CreateView key={kind.id} kind={kind} template={example.yaml} />
   ) : (
     <Dashboard />
   );

@@ -229,14 +229,14 @@ spec: {ports: [{port: 80}]}
 `;
     await user.navigate("#/deployments.apps?new=");
     await user.edit(manifest("replica"));
-    await user.click("Create");
+    await user.click("Apply");
     await shows('Line 9: unknown field "spec.replica"');
     await has(".cm-problem", "replica: 0");
     expect(await names("namespaces")).not.toContain("blog");
     await inspect("create");
     await user.edit(manifest("replicas"));
-    await user.click("Create");
-    await shows("Created Namespace blog, Deployment blog, Service blog.");
+    await user.click("Apply");
+    await shows("Applied Namespace blog, Deployment blog in blog, Service blog in default.");
     await has(".dock", 'hides previous definition of "A"');
     await inspect("created");
     await user.click("Dismiss");

@@ -1,178 +1,239 @@
-// `kubectl create -f` and `kubectl apply --server-side` for a text with any number of objects.
-// Import it lazily, as it needs the YAML parser.
+// Stores a text with any number of objects: it checks all, has the user review what changes, and
+// then sends them. Import it lazily, as it needs the YAML parser.
 import type { KubeObject } from "../../../api/object.ts";
 import { plural } from "../../../platform/plural.ts";
-import { type Kind, kindOf, pathOf } from "../model/kind.ts";
-import { type Manifest, type Problem, parseManifests, problemsOf } from "../model/manifests.ts";
+import { type Kind, kindOf } from "../model/kind.ts";
+import {
+  type Manifest,
+  type Problem,
+  parseManifests,
+  unencodedValues,
+} from "../model/manifests.ts";
 import { pendingOf } from "../model/pending.ts";
-import { ApiError, pause } from "./api.ts";
+import { ApiError, isOutage, pause } from "./api.ts";
 import { discover } from "./discover.ts";
-import { write } from "./write.ts";
+import { hasStringData, yamlOf } from "./edit.ts";
+import { explainRefusal } from "./refusal.ts";
+import { overlayOf, readObject, storeObject, type Target } from "./store-object.ts";
 
-export interface CreatedObject {
+export interface StoredObject {
   kind: Kind;
   namespace: string | undefined;
   name: string;
-  /** The YAML from which the object was created. */
-  source: string;
-  /** What the object's deletion waits for, if Apply has updated one that is being deleted. */
+  /** What the object's deletion waits for, if it is being deleted. */
   deletion?: string | undefined;
 }
 
-export interface CreateResult {
-  created: readonly CreatedObject[];
-  problems: readonly Problem[];
-  /** The objects that a dry run could not check, because they need an earlier one to exist. */
-  unchecked: readonly string[];
-  /** Why not all objects were sent, if that is no fault of the text. */
-  interruption?: string;
+export interface Change {
+  /** Such as "Deployment web in shop". */
+  title: string;
+  /** The object's YAML now and afterwards. Absent for a new object. */
+  diff?: { before: string; after: string } | undefined;
 }
 
-/** As with `kubectl apply`, the text wins over what others have set. */
-const APPLY_QUERY = "fieldManager=kubun-console&force=true";
-
-/** Milliseconds before each discovery attempt for a kind whose CRD was just created. */
-const discoveryDelays = [100, 400, 1000, 3000];
-
-/**
- * Whether the error is caused by the object itself. A dry run can also fail because the object
- * depends on an earlier manifest, such as its Namespace, that has not been created yet.
- */
-const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes(code);
-
-const isOutage = ({ code }: ApiError): boolean => [0, 502, 503, 504].includes(code);
-
-async function send(
-  manifest: Manifest,
-  { kinds, namespace: defaultNamespace, verb, dryRun, earlier }: CreateOptions,
-): Promise<CreatedObject> {
-  const { apiVersion, kind: name, namespace, text } = manifest;
-  if (!apiVersion || !name) throw new ApiError(400, "apiVersion and kind must be set");
-  const kind = kindOf(kinds, manifest);
-  if (!kind) throw new ApiError(404, `the cluster has no kind ${name} in ${apiVersion}`);
-  const served = { ...kind, version: apiVersion.split("/").at(-1)! };
-  const target = kind.namespaced ? namespace || defaultNamespace : undefined;
-  const suffix = `?fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
-  const create = (): Promise<KubeObject> =>
-    write({
-      method: "POST",
-      path: pathOf(served, target),
-      suffix,
-      type: "application/yaml",
-      body: () => text,
-    });
-  const apply = (): Promise<KubeObject> =>
-    write({
-      method: "PATCH",
-      path: pathOf(served, target, manifest.name),
-      suffix: `${suffix}&${APPLY_QUERY}`,
-      type: "application/apply-patch+yaml",
-      body: () => text,
-    });
-  const createOrApply = (): Promise<KubeObject> => {
-    // An object with generateName can only be created.
-    if (verb === "create" || !manifest.name) return create();
-    if (!dryRun) return apply();
-    // The errors of a create name their fields, so that the editor can show their lines.
-    return create().catch((error: ApiError) =>
-      error.code === 409 || error.code === 403 ? apply() : Promise.reject(error),
-    );
-  };
-  const source = text.trim();
-  try {
-    const object = await createOrApply();
-    const deletion = object.metadata.deletionTimestamp && pendingOf(kind.id, object);
-    return { kind, namespace: target, name: object.metadata.name!, source, deletion };
-  } catch (error) {
-    const own = earlier.find((one) => one.source === source && one.namespace === target);
-    if (own && (error as ApiError).reason === "AlreadyExists") return own;
-    throw error;
-  }
-}
-
-async function waitForKind(kinds: readonly Kind[], manifest: Manifest): Promise<readonly Kind[]> {
-  let discovered = kinds;
-  for (const ms of discoveryDelays)
-    if (!kindOf(discovered, manifest)) discovered = await pause(ms).then(discover);
-  return discovered;
-}
-
-export interface CreateOptions {
-  kinds: readonly Kind[];
-  /** The default namespace for objects that have none. */
-  namespace: string;
-  /** "apply" also updates the objects that exist. */
-  verb: "create" | "apply";
-  dryRun: boolean;
-  /** What an attempt that partly failed has created. That these exist already is no error. */
-  earlier: readonly CreatedObject[];
+export interface Progress {
   /** Stops before the next object. The one that is under way is awaited, to know its result. */
   signal: AbortSignal;
   onProgress(text: string): void;
 }
 
-/**
- * Creates the objects in a YAML text. All objects get a dry run first, so that nothing is created
- * if any object is invalid.
- */
-export async function createAll(text: string, options: CreateOptions): Promise<CreateResult> {
-  const { manifests, problems } = parseManifests(text);
-  if (manifests.length === 0 && problems.length === 0)
-    problems.push({ line: 1, message: "there is no object to create" });
-  // The page polls discovery infrequently, so it may not know a new CRD yet.
-  let { kinds } = options;
-  if (!manifests.every((manifest) => kindOf(kinds, manifest))) kinds = await discover();
-  const [created, unchecked]: [CreatedObject[], string[]] = [[], []];
-  /** Whether the error may go away once the earlier objects of the text exist. */
-  const mayDepend = (manifest: Manifest, error: ApiError): boolean => {
-    const before = manifests.slice(0, manifests.indexOf(manifest));
-    if (isContentError(error)) return false;
-    if (!kindOf(kinds, manifest))
-      return before.some(({ kind }) => kind === "CustomResourceDefinition");
-    // A real attempt finds out. A dry run needs the error to name the missing object.
-    if (!options.dryRun) return before.length > 0;
-    const [, missing] = /([^\s"]+)"? (?:not|was) found/.exec(error.message) ?? [];
-    return before.some(({ name }) => name === missing);
+export interface CreateResult {
+  stored: readonly StoredObject[];
+  problems: readonly Problem[];
+  /** Why not all objects were sent, if that is no fault of the text. */
+  interruption?: string | undefined;
+  /** Set if nothing was stored, because the user must see what would be. */
+  review?: {
+    changes: readonly Change[];
+    cautions: readonly Problem[];
+    confirm(progress: Progress): Promise<CreateResult>;
   };
-  /** Returns why it has stopped early, if it has. */
-  const forEach = async (
-    activity: string,
-    act: (manifest: Manifest) => Promise<unknown>,
-    onRefusal: (manifest: Manifest, error: ApiError) => void,
-  ): Promise<string | undefined> => {
-    for (const [i, manifest] of manifests.entries()) {
-      if (options.signal.aborted) return "Stopped.";
-      options.onProgress(`${activity} ${i + 1} of ${manifests.length} …`);
+}
+
+export interface CreateOptions extends Progress {
+  kinds: readonly Kind[];
+  /** For the objects that name none. */
+  namespace: string;
+}
+
+/** The result of a manifest's check. */
+interface Step {
+  manifest: Manifest;
+  before?: KubeObject | undefined;
+  /** Set if there is a `before`. */
+  after?: KubeObject | undefined;
+}
+
+/** Milliseconds before each discovery attempt for a kind whose CRD was just created. */
+const discoveryDelays = [100, 400, 1000, 3000];
+
+const isChange = ({ before, after }: Step): boolean => !before || yamlOf(before) !== yamlOf(after!);
+
+/** Whether an error may go away once the earlier objects of the text are stored. */
+function mayDepend({ apiVersion }: Manifest, error: ApiError, earlier: readonly Step[]): boolean {
+  const changed = earlier.filter(isChange).map(({ manifest }) => manifest);
+  const has = (kind: string, matches: (name: string) => boolean): boolean =>
+    changed.some((manifest) => manifest.kind === kind && matches(manifest.name));
+  const missing = /^namespaces "(.*)" not found/.exec(error.message)?.[1];
+  if (missing) return has("Namespace", (name) => name === missing);
+  if (has("CustomResourceDefinition", (name) => name.endsWith(`.${apiVersion.split("/")[0]}`)))
+    return true;
+  if (error.message.includes("already allocated"))
+    return earlier.some(
+      (step) => step.manifest.kind === "Service" && step.before && isChange(step),
+    );
+  // Admission may need a ServiceAccount, a PriorityClass, a Role or a larger quota.
+  return error.code === 403 && changed.length > 0;
+}
+
+class TextWriter {
+  #kinds: readonly Kind[];
+  readonly #namespace: string;
+
+  constructor({ kinds, namespace }: CreateOptions) {
+    this.#kinds = kinds;
+    this.#namespace = namespace;
+  }
+
+  async check(all: readonly Manifest[], progress: Progress): Promise<CreateResult | Step[]> {
+    // The page polls discovery infrequently, so it may not know a new CRD yet.
+    if (!all.every((manifest) => kindOf(this.#kinds, manifest))) this.#kinds = await discover();
+    // Of an object that the text has twice, the last version counts.
+    const distinct = new Map(
+      all.map((manifest) => [
+        manifest.name ? `${manifest.apiVersion} ${this.titleOf(manifest)}` : manifest,
+        { manifest },
+      ]),
+    );
+    const steps: Step[] = [...distinct.values()];
+    const result = await this.#forEach("Checking", steps, progress, async (step, index) => {
       try {
-        await act(manifest);
+        const target = this.#targetOf(step.manifest);
+        step.before = await readObject(target);
+        step.after = step.before && overlayOf(target, step.before).object;
+        Object.assign(step, await storeObject(target, step.before, true));
       } catch (error) {
-        if (isOutage(error as ApiError))
-          return `Stopped at ${manifest.kind} ${manifest.name}: ${(error as Error).message.replace(/\.?$/, ".")}`;
-        onRefusal(manifest, error as ApiError);
+        const earlier = steps.slice(0, index);
+        if (isOutage(error as ApiError) || !mayDepend(step.manifest, error as ApiError, earlier))
+          throw error;
+      }
+    });
+    return result.problems.length > 0 || result.interruption ? result : steps;
+  }
+
+  send(steps: readonly Step[], progress: Progress): Promise<CreateResult> {
+    return this.#forEach("Sending", steps, progress, async ({ manifest, before }) => {
+      for (const ms of discoveryDelays)
+        if (!kindOf(this.#kinds, manifest)) this.#kinds = await pause(ms).then(discover);
+      const target = this.#targetOf(manifest);
+      const { after } = await storeObject(target, before, false).catch((error: ApiError) => {
+        if (error.reason === "AlreadyExists")
+          error.message += " since the check. Apply again to review the change.";
+        throw error;
+      });
+      const deletion = after.metadata.deletionTimestamp && pendingOf(target.kind.id, after);
+      return { ...target, name: after.metadata.name!, deletion };
+    });
+  }
+
+  titleOf(manifest: Manifest): string {
+    const { kind, name, object } = manifest;
+    const namespace = this.#namespaceOf(manifest);
+    return `${kind} ${name || `${object.metadata?.generateName}…`}${namespace ? ` in ${namespace}` : ""}`;
+  }
+
+  /** What the user may not expect, although the server accepts it. */
+  cautionsOf({ manifest, before }: Step, steps: readonly Step[]): Problem[] {
+    const { lineOf } = manifest;
+    const cautions = unencodedValues(manifest, before);
+    const { kept = [] } = before ? overlayOf(this.#targetOf(manifest), before) : {};
+    for (const { field, manager } of kept)
+      cautions.push({
+        line: lineOf(field),
+        message: `${field} is not in the text, but stays, because ${manager} has set it. To remove it, use the object's YAML tab.`,
+      });
+    const namespace = this.#namespaceOf(manifest) ?? this.#namespace;
+    const isOwn = ({ manifest: { kind, name } }: Step) =>
+      kind === "Namespace" && name === namespace;
+    if (namespace !== this.#namespace && !steps.some(isOwn))
+      cautions.push({
+        line: lineOf("metadata.namespace"),
+        message: `this object goes to the namespace ${namespace}, not to ${this.#namespace}.`,
+      });
+    return cautions;
+  }
+
+  #namespaceOf(manifest: Manifest): string | undefined {
+    const kind = kindOf(this.#kinds, manifest);
+    return kind?.namespaced === false ? undefined : manifest.namespace || this.#namespace;
+  }
+
+  #kindOf(manifest: Manifest): Kind | undefined {
+    const kind = kindOf(this.#kinds, manifest);
+    return kind && { ...kind, version: manifest.apiVersion.split("/").at(-1)! };
+  }
+
+  #targetOf(manifest: Manifest): Target {
+    const { apiVersion, kind: name } = manifest;
+    if (!apiVersion || !name) throw new ApiError(400, "apiVersion and kind must be set");
+    const kind = this.#kindOf(manifest);
+    if (!kind) throw new ApiError(404, `the cluster has no kind ${name} in ${apiVersion}`);
+    return { manifest, kind, namespace: this.#namespaceOf(manifest) };
+  }
+
+  async #forEach(
+    activity: string,
+    steps: readonly Step[],
+    { signal, onProgress }: Progress,
+    act: (step: Step, index: number) => Promise<StoredObject | void>,
+  ): Promise<CreateResult> {
+    const stored: StoredObject[] = [];
+    const problems: Problem[] = [];
+    const stop = (why: string): CreateResult => ({
+      stored,
+      problems,
+      interruption: `${why.replace(/\.?$/, ".")} Stored ${stored.length} of ${plural(steps.length, "object")}.`,
+    });
+    for (const [i, step] of steps.entries()) {
+      const { manifest } = step;
+      if (signal.aborted) return stop("Stopped");
+      onProgress(`${activity} ${i + 1} of ${steps.length} …`);
+      try {
+        const object = await act(step, i);
+        if (object) stored.push(object);
+      } catch (caught) {
+        const error = caught as ApiError;
+        if (isOutage(error))
+          return stop(`Stopped at ${manifest.kind} ${manifest.name}: ${error.message}`);
+        problems.push(...(await explainRefusal(this.#kindOf(manifest), manifest, error)));
       }
     }
-    return undefined;
-  };
-  const refuse = (manifest: Manifest, error: ApiError) =>
-    problems.push(...problemsOf(manifest, error));
-  let stop = await forEach(
-    "Checking",
-    (manifest) => send(manifest, { ...options, kinds, dryRun: true }),
-    (manifest, error) =>
-      mayDepend(manifest, error)
-        ? unchecked.push(`${manifest.kind} ${manifest.name}`)
-        : refuse(manifest, error),
-  );
-  if (!stop && (options.dryRun || problems.length > 0)) return { created, problems, unchecked };
-  stop ??= await forEach(
-    "Sending",
-    async (manifest) => {
-      kinds = await waitForKind(kinds, manifest);
-      created.push(await send(manifest, { ...options, kinds }));
-    },
-    refuse,
-  );
-  const interruption =
-    stop && `${stop} Stored ${created.length} of ${plural(manifests.length, "object")}.`;
-  return { created, problems, unchecked: [], interruption };
+    return { stored, problems };
+  }
+}
+
+/**
+ * Stores the objects of a YAML text, or returns a review if that changes an existing one. All get a
+ * dry run first, so that nothing is stored if one is invalid.
+ */
+export async function createAll(text: string, options: CreateOptions): Promise<CreateResult> {
+  const { manifests, problems, repeats } = parseManifests(text);
+  if (manifests.length === 0 && problems.length === 0)
+    problems.push({ line: 1, message: "there is no object to create" });
+  if (problems.length > 0) return { stored: [], problems };
+  const writer = new TextWriter(options);
+  const steps = await writer.check(manifests, options);
+  if (!Array.isArray(steps)) return steps;
+  const confirm = (progress: Progress) => writer.send(steps, progress);
+  const cautions = [
+    ...repeats.map(({ line, message }) => ({ line, message: `${message}; the last one counts.` })),
+    ...steps.flatMap((step) => writer.cautionsOf(step, steps)),
+  ];
+  const isDecoded = hasStringData(text);
+  const changes = steps.filter(isChange).map(({ manifest, before, after }) => ({
+    title: writer.titleOf(manifest),
+    diff: before && { before: yamlOf(before, isDecoded), after: yamlOf(after!, isDecoded) },
+  }));
+  if (cautions.length === 0 && !changes.some(({ diff }) => diff)) return confirm(options);
+  return { stored: [], problems, review: { changes, cautions, confirm } };
 }

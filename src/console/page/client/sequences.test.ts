@@ -22,6 +22,8 @@ afterAll(() => s[Symbol.asyncDispose]());
 const NAME = "app";
 /** Stands for the fixed node port of a sequence. */
 const NODE_PORT = 30_000;
+/** The server allocates none of so few ports above NODE_PORT by itself. */
+const BATCH = 16;
 
 const some = <const T>(...values: T[]): fc.Arbitrary<T> => fc.constantFrom(...values);
 const fields = (all: Record<string, fc.Arbitrary<unknown>>, ...requiredKeys: string[]) =>
@@ -60,9 +62,10 @@ const podSpec = fields(
 );
 const labels = { app: NAME };
 const ports = (more = {}) =>
-  listOf(fields({ port: some(80, 81), targetPort: some(8080, "http") }, "port"), "port").map(
-    (all) => all.map((port, i) => ({ name: `p${i}`, ...port, ...(i === 0 && more) })),
-  );
+  listOf(
+    fields({ port: some(80, 81), targetPort: some<number | string>(8080, "http") }, "port"),
+    "port",
+  ).map((all) => all.map((port, i) => ({ name: `p${i}`, ...port, ...(i === 0 && more) })));
 
 const contents: Record<string, fc.Arbitrary<object>> = {
   ConfigMap: fields({ data: mapOf("1", "2") }),
@@ -121,14 +124,15 @@ type Step = ReturnType<typeof stepOf> extends fc.Arbitrary<infer T> ? T : never;
 let sequenceCount = 0;
 
 class Sequence {
-  readonly #number = ++sequenceCount;
-  readonly #namespace = `n${this.#number}`;
+  readonly #namespace = `n${++sequenceCount}`;
+  readonly #nodePort: number;
   readonly #kind: Kind;
   readonly #path: string;
   /** Whether someone has added the label "team", which no text has. */
   #hasTeam = false;
 
-  constructor(kind: string) {
+  constructor(kind: string, nodePort: number) {
+    this.#nodePort = nodePort;
     this.#kind = kinds.find((each) => each.kind === kind)!;
     this.#path = pathOf(this.#kind, this.#namespace, NAME);
   }
@@ -140,6 +144,7 @@ class Sequence {
       if (step.by === "Apply" || (step.by === "editor" && exists)) await this.#write(step, exists);
       else if (step.by !== "editor") await this.#writeAs(step.by, this.#objectOf(step.content));
     }
+    await s.call("DELETE", this.#path);
   }
 
   #objectOf(content: object, label?: string): object {
@@ -147,7 +152,7 @@ class Sequence {
     const metadata = { name: NAME, labels: label && { tier: label } };
     const object = { apiVersion: group ? `${group}/${version}` : version, kind, metadata };
     const json = JSON.stringify({ ...object, ...content });
-    return JSON.parse(json.replace(String(NODE_PORT), String(NODE_PORT + this.#number)));
+    return JSON.parse(json.replace(String(NODE_PORT), String(this.#nodePort)));
   }
 
   /** The server may refuse it, as it does a server-side apply that leaves two ports of one name. */
@@ -168,7 +173,6 @@ class Sequence {
   async #start(by: string, text: string): Promise<(() => Promise<boolean>) | undefined> {
     if (by === "editor") {
       const review = await reviewEdit(this.#kind, yamlOf(await this.#read()), text);
-      this.#hasTeam = false;
       return () => review.apply().then(Boolean, () => false);
     }
     const { signal } = new AbortController();
@@ -187,8 +191,11 @@ class Sequence {
       await this.#interfere(meanwhile, reviewed, rival);
       const latest = await this.#read();
       const isStored = await confirm();
-      if (meanwhile !== "edit") expect(isStored).toBe(meanwhile !== "replacement");
+      // The editor's text has replaced all labels, so a new one may conflict with it.
+      const mayConflict = meanwhile === "edit" || (by === "editor" && meanwhile === "label");
+      if (!mayConflict) expect(isStored).toBe(meanwhile !== "replacement");
       if (!isStored) return expect(await this.#read()).toEqual(latest);
+      if (by === "editor") this.#hasTeam &&= !reviewed.metadata.labels?.team;
       // The editor merges with the other edit, so the result is neither text.
       if (by === "editor" && meanwhile === "edit") return;
     }
@@ -212,7 +219,7 @@ class Sequence {
 
   /** What the server makes of the text alone. It has other addresses and ports to give. */
   async #expected(object: object, { spec }: Stored): Promise<object> {
-    const port = String(NODE_PORT + this.#number);
+    const port = String(this.#nodePort);
     const text = JSON.stringify(object).replace(port, String(NODE_PORT));
     const path = `${pathOf(this.#kind, "default")}?dryRun=All`;
     const { body } = await s.call("POST", path, JSON.parse(text));
@@ -238,12 +245,11 @@ const contentOf = (object: Stored): object => ({
 
 test.each(Object.keys(contents))("a %s equals the text that was stored last", async (kind) => {
   const steps = fc.array(stepOf(contents[kind]!), { minLength: 2, maxLength: 6 });
-  // The editor looks at a rollout for a while, so the sequences run at once.
-  await Promise.all(
-    (await fc.sample(steps, rounds(25))).map((each) =>
-      new Sequence(kind).run(each).catch((error: Error) => {
-        throw new Error(`${error.message}\nin the sequence ${JSON.stringify(each)}`);
-      }),
-    ),
+  // The editor looks at a rollout for a while, so sequences run in batches.
+  await fc.assert(
+    fc.asyncProperty(fc.array(steps, { minLength: BATCH, maxLength: BATCH }), async (batch) => {
+      await Promise.all(batch.map((each, i) => new Sequence(kind, NODE_PORT + 1 + i).run(each)));
+    }),
+    { numRuns: rounds(1), endOnFailure: true },
   );
 });

@@ -2,6 +2,7 @@
 
 export interface Schema {
   type?: string;
+  format?: string;
   description?: string;
   properties?: Record<string, Schema>;
   items?: Schema;
@@ -10,6 +11,8 @@ export interface Schema {
   required?: string[];
   $ref?: string;
   allOf?: Schema[];
+  /** The last part of the `$ref` that led here. */
+  name?: string;
   "x-kubernetes-group-version-kind"?: { group: string; version: string; kind: string }[];
 }
 
@@ -72,12 +75,13 @@ export function cursorPosition(lines: readonly string[]): CursorPosition | undef
 }
 
 /** Resolves `$ref`, also inside `allOf`. */
-function resolveRef({ components }: OpenApiDocument, schema: Schema | undefined): Schema {
+export function resolveRef({ components }: OpenApiDocument, schema: Schema | undefined): Schema {
   const target = schema?.$ref ?? schema?.allOf?.find(({ $ref }) => $ref)?.$ref;
   if (!target) return schema ?? {};
-  const found = components?.schemas?.[target.split("/").at(-1)!];
+  const name = target.split("/").at(-1)!;
   return {
-    ...resolveRef({ components }, found),
+    ...resolveRef({ components }, components?.schemas?.[name]),
+    name,
     ...(schema?.description ? { description: schema.description } : {}),
   };
 }
@@ -105,18 +109,27 @@ const typeOf = (document: OpenApiDocument, schema: Schema): string =>
     ? `${resolveRef(document, schema.items).type ?? "object"}[]`
     : (schema.type ?? "object");
 
-/** Returns the field names or values that are valid at the cursor. */
-export function suggestions(
-  document: OpenApiDocument,
-  gvk: { group: string; version: string; kind: string },
-  position: CursorPosition,
-): Suggestion[] {
-  const isRoot = (schema: Schema) =>
+export interface GroupVersionKind {
+  group: string;
+  version: string;
+  kind: string;
+}
+
+export const schemaOf = (document: OpenApiDocument, gvk: GroupVersionKind): Schema | undefined =>
+  Object.values(document.components?.schemas ?? {}).find((schema) =>
     schema["x-kubernetes-group-version-kind"]?.some(
       ({ group, version, kind }) =>
         group === gvk.group && version === gvk.version && kind === gvk.kind,
-    );
-  const root = Object.values(document.components?.schemas ?? {}).find(isRoot);
+    ),
+  );
+
+/** Returns the field names or values that are valid at the cursor. */
+export function suggestions(
+  document: OpenApiDocument,
+  gvk: GroupVersionKind,
+  position: CursorPosition,
+): Suggestion[] {
+  const root = schemaOf(document, gvk);
   if (!root) return [];
   const parent = position.path.reduce(
     (schema, field) => fieldSchema(document, schema, field),

@@ -30,7 +30,7 @@ test("documents and the items of a List are objects, whose lines are those of th
       [],
       ["Pod shop", "Secret "],
     ]);
-    expect(manifests[0]!.text).toStartWith("\n\n\n\n\n  apiVersion: v1");
+    expect(manifests[0]!.lineOf("kind")).toBe(7);
     expect(manifests[1]!.lineOf("kind")).toBe(19);
   }
 });
@@ -59,8 +59,8 @@ test("each field of an error gets its line, or that of the nearest field above i
 
 test("a document that is not an object, or not YAML, is a problem at its line", () => {
   expect(
-    parseManifests("a: 1\n---\ntext\n---\nb: 1\nb: 2\n").problems.map(({ line }) => line),
-  ).toEqual([3, 6]);
+    parseManifests("a: 1\n---\ntext\n---\nb: 1\n  c: 2\n").problems.map(({ line }) => line),
+  ).toEqual([3, 5]);
 });
 
 test("Warning headers are split and unquoted", () => {

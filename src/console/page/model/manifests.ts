@@ -1,12 +1,10 @@
 // Splits YAML into manifests, and maps API server errors to line numbers. Import this module
 // lazily: the parser is large.
-import {
-  isMap,
-  isSeq,
-  parseTree,
-  type SyntaxTree,
-  type YAMLMap,
-} from "../../../api/config/syntax-tree.ts";
+import { decodeYaml } from "../../../api/codec/yaml.ts";
+import { isMap, isSeq, parseTree } from "../../../api/config/syntax-tree.ts";
+import { isObject } from "../../../api/equal.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import { unencodedKeys } from "./secret-text.ts";
 
 export interface Problem {
   /** The line number, starting at 1. */
@@ -19,95 +17,146 @@ export interface Manifest {
   kind: string;
   namespace: string;
   name: string;
-  /**
-   * The document's YAML, padded with leading empty lines so that the server's line numbers match
-   * the editor's.
-   */
-  text: string;
+  /** As it was written, so any field may have the wrong type. */
+  object: KubeObject;
   /**
    * The line of a field such as "spec.containers[0].name", or of its nearest ancestor if the field
    * is missing.
    */
   lineOf(path: string): number;
+  /** How a scalar was written, such as "yes" or "1.10". */
+  sourceOf(path: string): string | undefined;
 }
 
-type Located = { range?: readonly number[] | null };
+type Located = { range?: readonly number[] | null; type?: string; source?: string };
 
 /** Keys may contain dots, so the path is matched against the keys that exist. */
-function offsetOf(node: unknown, path: string, nodeOffset: number): number {
+function locate(node: unknown, path: string, offset: number): { offset: number; source?: string } {
   const [, index, rest = ""] = /^\[(\d+)\](.*)/.exec(path) ?? [];
   const item =
     isSeq(node) && index ? (node.items[Number(index)] as Located | undefined) : undefined;
-  if (item) return offsetOf(item, rest, item.range?.[0] ?? nodeOffset);
-  for (const { key, value } of isMap(node) ? node.items : []) {
+  if (item) return locate(item, rest, item.range?.[0] ?? offset);
+  const pairs = isMap(node) ? node.items : [];
+  for (const { key, value } of pairs.toSorted((a, b) => `${b.key}`.length - `${a.key}`.length)) {
     const prefix = [`.${key}`, `[${key}]`].find(
       (one) => path.startsWith(one) && /^($|[.[])/.test(path.slice(one.length)),
     );
     if (prefix)
-      return offsetOf(value, path.slice(prefix.length), (key as Located).range?.[0] ?? nodeOffset);
+      return locate(value, path.slice(prefix.length), (key as Located).range?.[0] ?? offset);
   }
-  return nodeOffset;
+  // An alias has no type, and its source is its name.
+  const scalar = node as Located | null;
+  return { offset, source: path ? undefined : scalar?.type && scalar.source };
 }
 
-/** Returns the manifests of one YAML document. As in kubectl, a List is expanded into its items. */
-function manifestsOf(node: YAMLMap, source: string, tree: SyntaxTree): Manifest[] {
-  const text = (...path: string[]) => String(node.getIn(path) ?? "");
-  const items = node.get("items");
-  if (text("kind").endsWith("List") && isSeq(items) && items.items.every(isMap))
-    return items.items.flatMap((item) => manifestsOf(item as YAMLMap, source, tree));
-  const [start = 0, , end] = node.range ?? [];
-  const padding =
-    "\n".repeat(tree.lineAt(start) - 1) +
-    " ".repeat(start - source.slice(0, start).lastIndexOf("\n") - 1);
+/** As in kubectl, a List is expanded into its items, which may omit their kind. */
+function manifestsOf(
+  object: Record<string, unknown>,
+  find: (path: string) => { line: number; source?: string },
+): Manifest[] {
+  const { items } = object;
+  const apiVersion = String(object.apiVersion ?? "");
+  const kind = String(object.kind ?? "");
+  if (kind.endsWith("List") && Array.isArray(items) && items.every(isObject))
+    return items.flatMap((item, i) =>
+      manifestsOf({ apiVersion, kind: kind.replace(/List$/, ""), ...item }, (path) =>
+        find(`.items[${i}]${path}`),
+      ),
+    );
+  const metadata = isObject(object.metadata) ? object.metadata : {};
   return [
     {
-      apiVersion: text("apiVersion"),
-      kind: text("kind"),
-      namespace: isMap(node.get("metadata")) ? text("metadata", "namespace") : "",
-      name: isMap(node.get("metadata")) ? text("metadata", "name") : "",
-      text: padding + source.slice(start, end),
-      lineOf: (path) => tree.lineAt(offsetOf(node, `.${path}`, start)),
+      apiVersion,
+      kind,
+      namespace: String(metadata.namespace ?? ""),
+      name: String(metadata.name ?? ""),
+      object: object as unknown as KubeObject,
+      lineOf: (path) => find(`.${path}`).line,
+      sourceOf: (path) => find(`.${path}`).source,
     },
   ];
 }
 
-/** Documents that have only comments are left out. */
-export function parseManifests(text: string): { manifests: Manifest[]; problems: Problem[] } {
-  const [manifests, problems]: [Manifest[], Problem[]] = [[], []];
-  let before = "";
-  for (const part of text.replace(/^\ufeff|\r(?=\n)/gm, "").split(/(?<=\n)(?=---(?:\s|$))/)) {
-    const source = before + part;
-    before += part.replace(/.+/g, "");
-    const tree = parseTree(source, "strings");
-    const { contents } = tree.document;
-    if (tree.error) problems.push(tree.error);
-    else if (isMap(contents)) manifests.push(...manifestsOf(contents, source, tree));
-    else if (contents)
-      problems.push({
-        line: tree.lineAt(contents.range?.[0] ?? 0),
-        message: "expected an object with apiVersion and kind",
-      });
-  }
-  return { manifests, problems };
+export interface ParsedText {
+  manifests: Manifest[];
+  problems: Problem[];
+  /** The keys that a map has twice. */
+  repeats: Problem[];
 }
+
+/** The start of a document, or of the next object in a stream of JSON. */
+const DOCUMENT_START = /(?<=\n)(?=---(?:\s|$))|(?<=\}\n+)(?=\{)/;
+
+/** @param source one document, with empty lines in place of those before it */
+function addDocument(source: string, { manifests, problems, repeats }: ParsedText): void {
+  const { document, error, lineAt } = parseTree(source, "preserving");
+  const { contents } = document;
+  if (error) return void problems.push(error);
+  if (!contents) return;
+  const start = contents.range?.[0] ?? 0;
+  try {
+    const { value, duplicatesMessage = "" } = decodeYaml(source);
+    if (!isObject(value)) throw new Error("expected an object with apiVersion and kind");
+    for (const [, line, key] of duplicatesMessage.matchAll(/line (\d+): key (".*") already/g))
+      repeats.push({ line: Number(line), message: `the key ${key} is repeated` });
+    const find = (path: string) => {
+      const { offset, source } = locate(contents, path, start);
+      return { line: lineAt(offset), source };
+    };
+    manifests.push(...manifestsOf(value, find));
+  } catch (error) {
+    const { message } = error as Error;
+    problems.push({ line: Number(/line (\d+)/.exec(message)?.[1] ?? lineAt(start)), message });
+  }
+}
+
+/** Documents that have only comments are left out. */
+export function parseManifests(text: string): ParsedText {
+  const parsed: ParsedText = { manifests: [], problems: [], repeats: [] };
+  let before = "";
+  for (const part of text.replace(/^\ufeff|\r(?=\n)/gm, "").split(DOCUMENT_START)) {
+    addDocument(before + part, parsed);
+    before += part.replace(/.+/g, "");
+  }
+  return parsed;
+}
+
+/** The server accepts these values of a Secret, but they are unlikely to be what was meant. */
+export const unencodedValues = ({ object, lineOf }: Manifest, before?: KubeObject): Problem[] =>
+  unencodedKeys(object, before).map((key) => ({
+    line: lineOf(`data.${key}`),
+    message: `data.${key} is read as base64, and decodes to bytes that are not text. To store it as it is written, move it under stringData.`,
+  }));
 
 interface Failure {
   message: string;
   causes?: readonly { field?: string; message?: string }[];
 }
 
-/** Splits an error of the API server into one problem for each field. */
-export function problemsOf({ lineOf }: Manifest, { message, causes = [] }: Failure): Problem[] {
-  const invalid = causes.flatMap(({ field, message }) =>
-    field ? { line: lineOf(field), message: `${field}: ${message}` } : [],
-  );
-  if (invalid.length > 0 && invalid.length === causes.length) return invalid;
-  const strict = [...message.matchAll(/(?:unknown|duplicate) field "([^"]*)"/g)];
+/**
+ * Splits an error of the API server into one problem for each field.
+ * @param mistakes the values that do not fit the schema, which the server describes less clearly
+ */
+export function problemsOf(
+  { lineOf }: Manifest,
+  failure: Failure,
+  mistakes: ReadonlyMap<string, string> = new Map(),
+): Problem[] {
+  const problemAt = (field: string, message?: string): Problem => ({
+    line: lineOf(field),
+    message: `${field}: ${mistakes.get(field) ?? message}`,
+  });
+  // The error for a patch that cannot be decoded quotes the whole object.
+  const ofPatch = failure.causes?.find(({ field }) => field === "patch")?.message;
+  const message = ofPatch?.replace(/^Invalid value: "(\\.|[^"])*": /, "") ?? failure.message;
+  const causes = ofPatch ? [] : (failure.causes ?? []);
+  if (causes.length > 0 && causes.every(({ field }) => field))
+    return causes.map(({ field, message }) => problemAt(field!, message));
+  const strict = [...message.matchAll(/unknown field "([^"]*)"/g)];
   if (strict.length > 0)
     return strict.map(([text, path]) => ({ line: lineOf(path!), message: text }));
-  const line = /yaml:.*?line (\d+)/s.exec(message)?.[1];
+  if (mistakes.size > 0) return Array.from(mistakes.keys(), (field) => problemAt(field));
   const mistyped = /into Go struct field \w*\.(\S+) of type/.exec(message)?.[1];
   const renamed = /^the (name|namespace) of the .*does not match/.exec(message)?.[1];
-  const field = renamed ? `metadata.${renamed}` : (mistyped ?? "kind");
-  return [{ line: line ? Number(line) : lineOf(field), message }];
+  return [{ line: lineOf(renamed ? `metadata.${renamed}` : (mistyped ?? "kind")), message }];
 }

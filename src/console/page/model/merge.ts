@@ -66,3 +66,23 @@ export function threeWayMerge<T>(base: T, mine: T, theirs: T): { merged: T; conf
   };
   return { merged: merge(base, mine, theirs, "") as T, conflicts };
 }
+
+/** The JSON merge patch from one value to another. */
+export function mergePatch(from: unknown, to: unknown): unknown {
+  if (!isObject(from) || !isObject(to)) return to ?? null;
+  return Object.fromEntries(
+    Object.keys({ ...from, ...to })
+      .filter((key) => !deepEqual(from[key], to[key]))
+      .map((key) => [key, mergePatch(from[key], to[key])]),
+  );
+}
+
+/** The old and the new value of each field that differs. A list is one field. */
+export function differences(from: unknown, to: unknown, field = ""): [string, unknown[]][] {
+  if (deepEqual(from, to)) return [];
+  const [a = {}, b = {}] = [from, to];
+  if (!isObject(a) || !isObject(b)) return [[field.slice(1), [from, to]]];
+  return Object.keys({ ...a, ...b }).flatMap((key) =>
+    differences(a[key], b[key], `${field}.${key}`),
+  );
+}

@@ -8,21 +8,10 @@ import type * as policy from "../../../api/gen/policy/v1.ts";
 import { toNumber } from "../../../api/quantity.ts";
 import { formatBytes } from "../../../platform/byte-size.ts";
 import { selectorText } from "../client/workloads.ts";
+import { decodeBase64, encodeBase64, textOf } from "../model/secret-text.ts";
 import { Card, Meter, ObjectLink, TableCard, timeAgo } from "../ui/parts.tsx";
 import { Pods, UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
-
-/** Decodes UTF-8. Returns undefined if the bytes are not valid UTF-8. */
-function textOf(bytes: Uint8Array): string | undefined {
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-  } catch {
-    return undefined;
-  }
-}
-
-const decodeBase64 = (base64: string | null): Uint8Array =>
-  Uint8Array.from(atob(base64 ?? ""), (letter) => letter.charCodeAt(0));
 
 interface EntryProps {
   name: string;
@@ -35,7 +24,7 @@ function Entry({ name, bytes, isSecret }: EntryProps) {
   const [isShown, setShown] = useState(!isSecret);
   const [copied, setCopied] = useState<string>();
   const text = textOf(bytes);
-  const value = text ?? btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+  const value = text ?? encodeBase64(bytes);
   const copy = () =>
     navigator.clipboard.writeText(value).then(
       () => setCopied("Copied"),

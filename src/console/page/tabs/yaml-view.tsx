@@ -3,7 +3,7 @@
 
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
-import { EditError, type Review, reviewEdit, yamlOf } from "../client/edit.ts";
+import { EditError, hasStringData, type Review, reviewEdit, yamlOf } from "../client/edit.ts";
 import { usePermissions } from "../client/permissions.ts";
 import { pathOf } from "../model/kind.ts";
 import type { Problem } from "../model/manifests.ts";
@@ -27,7 +27,8 @@ export function YamlTab({ kind, object }: TabProps) {
   /** The result of Apply is shown until the watch delivers a version after `over`. */
   const [applied, setApplied] = useState<{ over: KubeObject; result: KubeObject }>();
   const latest = applied?.over === object ? applied.result : object;
-  const latestYaml = useMemo(() => yamlOf(latest), [latest]);
+  const [isDecoded, setDecoded] = useState(() => hasStringData(edit?.baseYaml ?? ""));
+  const latestYaml = useMemo(() => yamlOf(latest, isDecoded), [latest, isDecoded]);
   const [reviewed, setReviewed] = useState<{ edit: Edit; review: Review }>();
   const review = reviewed?.edit === edit ? reviewed?.review : undefined;
   const [problems, setProblems] = useState(noProblems);
@@ -71,7 +72,7 @@ export function YamlTab({ kind, object }: TabProps) {
     run(async () => {
       const review = await reviewEdit(kind, edit!.baseYaml!, edit!.text);
       setReviewed({ edit: edit!, review });
-      setProblems(review.overwritten);
+      setProblems(review.cautions);
     });
   const apply = () =>
     run(async () => {
@@ -99,13 +100,23 @@ export function YamlTab({ kind, object }: TabProps) {
         <button type="button" disabled={!edit} onClick={() => run(() => setEdit(undefined))}>
           Discard
         </button>
+        {kind.id === "secrets" && (
+          <button
+            type="button"
+            disabled={edit !== undefined}
+            title={edit && "Apply or discard your changes first"}
+            onClick={() => setDecoded(!isDecoded)}
+          >
+            {isDecoded ? "Show as base64" : "Show as text"}
+          </button>
+        )}
         <span class="of-keys">
           <kbd>Ctrl</kbd> <kbd>Enter</kbd> to {review ? "apply" : "review"}
         </span>
         {forbidden && <span class="busy">{forbidden}</span>}
         {notice && <span role={notice.bad ? "alert" : "status"}>{notice.text}</span>}
       </div>
-      <Problems of={problems} />
+      <Problems of={problems} areCautions={review !== undefined} />
       <div class="halves">
         <Editor
           kind={kind}
@@ -122,7 +133,12 @@ export function YamlTab({ kind, object }: TabProps) {
             });
           }}
         />
-        {review && <DiffView before={yamlOf(review.before)} after={yamlOf(review.after)} />}
+        {review && (
+          <DiffView
+            before={yamlOf(review.before, hasStringData(edit!.text))}
+            after={yamlOf(review.after, hasStringData(edit!.text))}
+          />
+        )}
       </div>
     </section>
   );

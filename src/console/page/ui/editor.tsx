@@ -29,10 +29,11 @@ import {
 import { tags } from "@lezer/highlight";
 import { diffArrays } from "diff";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { getJson } from "../client/api.ts";
-import { cursorPosition, type OpenApiDocument, suggestions } from "../model/complete.ts";
+import { documentOf } from "../client/openapi.ts";
+import { cursorPosition, suggestions } from "../model/complete.ts";
 import type { Kind } from "../model/kind.ts";
 import type { Problem } from "../model/manifests.ts";
+import { focusFinder, TextFinder } from "./text-finder.tsx";
 
 const highlighting = HighlightStyle.define([
   { tag: [tags.propertyName, tags.definition(tags.propertyName)], color: "var(--link)" },
@@ -57,7 +58,7 @@ const theme = EditorView.theme({
   },
   "&.cm-focused": { outline: "none" },
   "&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground":
-    { backgroundColor: "var(--chosen)" },
+    { backgroundColor: "color-mix(in srgb, var(--link) 25%, transparent)" },
   ".cm-tooltip": {
     color: "var(--ink)",
     backgroundColor: "var(--raised)",
@@ -101,20 +102,6 @@ function showProblems(editor: EditorView, problems: readonly Problem[]): void {
       ...starts.slice(0, 1).map((start) => EditorView.scrollIntoView(start, { y: "center" })),
     ],
   });
-}
-
-const documents = new Map<string, Promise<OpenApiDocument>>();
-
-/** Returns the OpenAPI document of a kind's group and version. It is fetched once per page load. */
-function documentOf({ group, version }: Kind): Promise<OpenApiDocument> {
-  const path = group ? `apis/${group}/${version}` : `api/${version}`;
-  let found = documents.get(path);
-  if (!found) {
-    found = getJson<OpenApiDocument>(`/openapi/v3/${path}`);
-    documents.set(path, found);
-    found.catch(() => documents.delete(path));
-  }
-  return found;
 }
 
 async function complete(kind: Kind, context: CompletionContext): Promise<CompletionResult | null> {
@@ -239,5 +226,10 @@ export function Editor({
 
   useEffect(() => showProblems(view.current!, problems), [problems]);
 
-  return <div ref={box} class="editor" />;
+  return (
+    <div class="fills" onKeyDown={focusFinder}>
+      <TextFinder editor={view} />
+      <div ref={box} class="editor" />
+    </div>
+  );
 }

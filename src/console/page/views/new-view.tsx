@@ -1,46 +1,55 @@
 /** @jsxImportSource preact */
-// The view that creates objects from YAML.
+// The view that stores objects from YAML.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { CreatedObject, CreateOptions, CreateResult } from "../client/create.ts";
+import { plural } from "../../../platform/plural.ts";
+import type { Change, CreateResult, Progress } from "../client/create.ts";
 import { useKinds } from "../client/discover.ts";
 import { useSharedState } from "../client/shared.ts";
 import type { Kind } from "../model/kind.ts";
+import { DiffView } from "../ui/diff-view.tsx";
 import { lazy } from "../ui/lazy.tsx";
 import { drafts, toast } from "../ui/open-work.ts";
 import { Problems } from "../ui/problems.tsx";
-import { linkTo } from "../ui/route.ts";
+import { linkTo, useNamespace } from "../ui/route.ts";
 
 const Editor = lazy(async () => (await import("../ui/editor.tsx")).Editor);
 
 /** The initial manifest, which ends where the user types the name. */
-const skeleton = ({ group, version, kind, namespaced }: Kind, namespace: string) =>
-  `apiVersion: ${group ? `${group}/` : ""}${version}
-kind: ${kind}
-metadata:
-${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
+const skeleton = ({ group, version, kind }: Kind): string =>
+  `apiVersion: ${group ? `${group}/` : ""}${version}\nkind: ${kind}\nmetadata:\n  name: `;
 
-const emptyOutcome: CreateResult = { created: [], problems: [], unchecked: [] };
+const noOutcome: CreateResult = { stored: [], problems: [] };
+
+const Changes = ({ of, onConfirm }: { of: readonly Change[]; onConfirm(): void }) => (
+  <section class="card review" aria-label="Review">
+    <div class="card-head">
+      <strong role="status">{plural(of.length, "object")} to store, once you confirm</strong>
+      <button type="button" class="main" onClick={onConfirm}>
+        Confirm
+      </button>
+    </div>
+    {of.map(({ title, diff }) => [
+      <h2>{`${diff ? "Change" : "Create"} ${title}`}</h2>,
+      diff && <DiffView label={title} {...diff} />,
+    ])}
+  </section>
+);
 
 /** @param template the initial YAML, in place of an empty object of the kind */
-export function CreateView({
-  kind,
-  namespace,
-  template,
-}: {
-  kind: Kind;
-  namespace: string;
-  template?: string;
-}) {
+export function CreateView({ kind, template }: { kind: Kind; template?: string }) {
   const kinds = useKinds();
-  const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
+  const namespace = useNamespace() || "default";
   const draftKey = `new ${kind.id}`;
-  const initialText = template ?? skeleton(kind, targetNamespace);
+  const initialText = template ?? skeleton(kind);
   const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? initialText);
-  const [{ created, problems, unchecked, interruption }, setOutcome] = useState(emptyOutcome);
-  const [earlier, setEarlier] = useState<readonly CreatedObject[]>([]);
-  const [state, setState] = useState<"running" | "checked">();
-  const [lastVerb, setLastVerb] = useState<CreateOptions["verb"]>();
-  const [progress, setProgress] = useState("");
+  const [outcome, setOutcome] = useState({ ...noOutcome, text, namespace });
+  const { stored, problems, interruption } = outcome;
+  // A review holds only for what it has checked.
+  const review =
+    outcome.text === text && outcome.namespace === namespace ? outcome.review : undefined;
+  /** Set while a check or a write runs. */
+  const [progress, setProgress] = useState<string>();
+  const isRunning = progress !== undefined;
   const running = useRef<AbortController>(undefined);
   const isShown = useRef(true);
   // Leaving the view stops the work, so that nothing is created out of sight.
@@ -55,108 +64,64 @@ export function CreateView({
 
   const edit = (value: string) => {
     setText(value);
-    setState((before) => (before === "checked" ? undefined : before));
     drafts.put(
       draftKey,
       value.trim() ? { title: `New ${kind.kind}`, link: location.hash, text: value } : undefined,
     );
   };
+  // The link of the draft has the namespace.
+  useLayoutEffect(() => void (hasDraft && edit(text)), [namespace]);
   const discard = () => {
     drafts.put(draftKey, undefined);
     setText(initialText);
-    setOutcome(emptyOutcome);
+    setOutcome({ ...noOutcome, text, namespace });
   };
-  const submit = async (verb: CreateOptions["verb"], dryRun: boolean) => {
+  const run = async (act: (progress: Progress) => Promise<CreateResult>) => {
     running.current = new AbortController();
-    const { signal } = running.current;
     setProgress("");
-    setLastVerb(verb);
-    setState("running");
-    setOutcome(emptyOutcome);
-    const outcome = await import("../client/create.ts")
-      .then(({ createAll }) =>
-        createAll(text, {
-          kinds,
-          namespace: targetNamespace,
-          verb,
-          dryRun,
-          earlier,
-          signal,
-          onProgress: setProgress,
-        }),
-      )
-      .catch(
-        ({ message }: Error): CreateResult => ({
-          ...emptyOutcome,
-          interruption: message,
-        }),
-      );
-    setOutcome(outcome);
-    const isComplete = outcome.problems.length === 0 && !outcome.interruption;
-    setState(dryRun && isComplete ? "checked" : undefined);
-    if (dryRun) return;
-    setEarlier(isComplete ? [] : [...earlier, ...outcome.created]);
-    if (!isShown.current && outcome.interruption) toast.set({ text: outcome.interruption });
-    if (!isComplete) return;
+    setOutcome({ ...noOutcome, text, namespace });
+    const result = await act({ signal: running.current.signal, onProgress: setProgress }).catch(
+      ({ message }: Error): CreateResult => ({ ...noOutcome, interruption: message }),
+    );
+    setOutcome({ ...result, text, namespace });
+    setProgress(undefined);
+    if (!isShown.current && result.interruption) toast.set({ text: result.interruption });
+    if (result.problems.length > 0 || result.interruption || result.review) return;
     // What the user has typed meanwhile stays a draft.
     if (drafts.value.get(draftKey)?.text === text) drafts.put(draftKey, undefined);
-    const [only, second] = outcome.created;
+    const [only, second] = result.stored;
     if (only && !second && isShown.current)
       location.hash = linkTo(only.kind.id, only.namespace, only.name);
   };
+  const apply = () =>
+    run(async (progress) => {
+      const { createAll } = await import("../client/create.ts");
+      return createAll(text, { kinds, namespace, ...progress });
+    });
+  const marked = review?.cautions ?? problems;
   return (
     <section class="view" aria-labelledby="title">
       <div class="bar">
         <h1 id="title">Create {kind.kind}</h1>
-        {kind.namespaced && (
-          <label class="field">
-            Namespace
-            <input
-              type="text"
-              value={targetNamespace}
-              spellcheck={false}
-              onChange={({ currentTarget: { value } }) => {
-                (hasDraft ? edit : setText)(
-                  text.replace(`\n  namespace: ${targetNamespace}\n`, `\n  namespace: ${value}\n`),
-                );
-                setTargetNamespace(value);
-                setState((before) => (before === "checked" ? undefined : before));
-              }}
-            />
-          </label>
-        )}
+        <span>
+          {kind.namespaced ? "in" : "Namespaced objects go to"} the namespace{" "}
+          <strong>{namespace}</strong>
+        </span>
         <div class="actions">
-          <button type="button" disabled={!hasDraft || state === "running"} onClick={discard}>
+          <button type="button" disabled={!hasDraft || isRunning} onClick={discard}>
             Discard
           </button>
           <button
             type="button"
-            disabled={state === "running"}
-            onClick={() => submit("apply", true)}
-          >
-            Dry run
-          </button>
-          <button
-            type="button"
-            disabled={state === "running"}
-            onClick={() => submit("create", false)}
-          >
-            Create
-          </button>
-          <button
-            type="button"
-            class="main"
-            title={
-              state === "running" ? undefined : "Create the objects, or update those that exist"
-            }
-            disabled={state === "running"}
-            onClick={() => submit("apply", false)}
+            class={review ? undefined : "main"}
+            disabled={isRunning}
+            onClick={apply}
           >
             Apply
           </button>
         </div>
       </div>
-      {state === "running" && (
+      {isRunning && (
         <p class="bar">
           <button type="button" onClick={() => running.current!.abort()}>
             Stop
@@ -165,35 +130,30 @@ export function CreateView({
         </p>
       )}
       {interruption && <p role="alert">{interruption}</p>}
-      {state === "checked" && (
+      {stored.length > 0 && (
         <p role="status">
-          The dry run succeeded.
-          {unchecked.length > 0 &&
-            ` Not fully checked, as they need an earlier object to exist: ${unchecked.join(", ")}.`}
-        </p>
-      )}
-      {created.length > 0 && (
-        <p role="status">
-          {lastVerb === "apply" ? "Applied" : "Created"}{" "}
-          {created.map((one, i) => [
+          Applied{" "}
+          {stored.map((one, i) => [
             i > 0 && ", ",
             <a
               href={linkTo(one.kind.id, one.namespace, one.name)}
             >{`${one.kind.kind} ${one.name}`}</a>,
+            one.namespace && ` in ${one.namespace}`,
             one.deletion && ` (being deleted, and waiting for ${one.deletion})`,
           ])}
           .
         </p>
       )}
-      <Problems of={problems} />
+      <Problems of={marked} areCautions={review !== undefined} />
       <div class="halves">
         <Editor
           kind={kind}
           label="The objects as YAML"
           value={text}
-          problems={problems}
+          problems={marked}
           onChange={edit}
         />
+        {review && <Changes of={review.changes} onConfirm={() => run(review.confirm)} />}
       </div>
     </section>
   );
