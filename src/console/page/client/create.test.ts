@@ -108,6 +108,25 @@ test.each([
   ],
   ["an allocated nodePort", v1("Service", "lb", "spec: {type: LoadBalancer, ports: [{port: 80}]}")],
   ["a variable that is set twice", deployment("twice", "env: [{name: A}, {name: A, value: b}]")],
+  [
+    "a namespace on an object that has none",
+    "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: r, namespace: a}}",
+  ],
+  ["empty values", v1("ConfigMap", 'empty, namespace: "", labels: {}', "data: {}")],
+  [
+    "claim templates",
+    `${deployment("set").replace("Deployment", "StatefulSet")}  volumeClaimTemplates:
+  - {metadata: {name: d}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1024Mi}}}}`,
+  ],
+  [
+    "a pod's own tolerations and mounts",
+    v1(
+      "Pod",
+      "own",
+      `spec: {tolerations: [{key: a}], volumes: [{name: v, emptyDir: {}}],
+  containers: [{name: c, image: a, volumeMounts: [{name: v, mountPath: /v}]}]}`,
+    ),
+  ],
   ["a Job, whose selector is generated", job],
   ["a pod, to which admission adds", v1("Pod", "p", pod)],
   [
@@ -174,6 +193,29 @@ test("what controllers have set stays, and a program's field is named", async ()
   expect(metadata.finalizers).toEqual(["a.b/c"]);
   expect(spec).toMatchObject({ replicas: 7, minReadySeconds: 3, template: restarted });
   expect(spec.paused).toBeUndefined();
+});
+
+test("a CRD's new field is stored with it, and its object keeps a status and loses a default's override", async () => {
+  const text = (field: string, spec: string) => `apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: boxes.example.com}
+spec:
+  group: example.com
+  scope: Cluster
+  names: {plural: boxes, kind: Box}
+  versions:
+  - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {
+    status: {type: string}, spec: {type: object, properties: {size: {type: integer, default: 1}, ${field}}}}}}}
+---
+{apiVersion: example.com/v1, kind: Box, metadata: {name: b}, spec: {${spec}}}`;
+  const path = "/apis/example.com/v1/boxes/b";
+  await apply(text("", "size: 2"));
+  await s.call("PATCH", `${path}?fieldManager=operator`, { status: "full" }, MERGE);
+  expect(linesOf((await check(text("", 'size: "3"'))).problems)).toEqual([
+    "12: spec.size: must be a whole number; write 3 without quotes",
+  ]);
+  await apply(text("color: {type: string}", "color: red"));
+  expect(await read(path)).toMatchObject({ spec: { size: 1, color: "red" }, status: "full" });
 });
 
 test("a program that created the object loses the fields that the text drops", async () => {

@@ -47,7 +47,9 @@ function overlaps(fields: FieldSet, text: unknown): boolean {
   return Object.entries(fields).some(([element, below]) =>
     Array.isArray(text)
       ? text.some((item) => element !== "." && overlaps(below, item))
-      : isObject(text) && element !== "f:metadata" && overlaps(below, text[element.slice(2)]),
+      : isObject(text) &&
+        !/^f:(metadata|status)$/.test(element) &&
+        overlaps(below, text[element.slice(2)]),
   );
 }
 
@@ -171,7 +173,7 @@ export interface Kept {
 export function overlay(live: KubeObject, text: KubeObject): { object: KubeObject; kept: Kept[] } {
   const owners = (live.metadata.managedFields ?? []).map((entry): Owner => {
     const fields = (entry.fieldsV1 ?? {}) as FieldSet;
-    const isController = entry.subresource || entry.manager?.startsWith("kube-");
+    const isController = entry.subresource || /^(kube-|kubelet$)/.test(entry.manager ?? "");
     const manager = (!isController && entry.manager) || "";
     const isAuthor = manager !== "" && (TOOL.test(manager) || overlaps(fields, text));
     return { manager, fields, isAuthor };
@@ -179,6 +181,7 @@ export function overlay(live: KubeObject, text: KubeObject): { object: KubeObjec
   const result = new Overlay();
   // Without managers, nothing tells a controller's fields from those of an earlier text.
   const before = owners.length > 0 ? live : { metadata: live.metadata };
-  const object = result.value(before, text, { path: [], owners }) as KubeObject;
+  const { status } = live as { status?: unknown };
+  const object = result.value(before, { status, ...text }, { path: [], owners }) as KubeObject;
   return { object, kept: result.kept };
 }
