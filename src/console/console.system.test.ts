@@ -330,6 +330,27 @@ items:
     expect(await user.accessibilityProblems({})).toEqual([]);
   });
 
+  test("a viewer's timeline says who changed which field, and why it has no values", async () => {
+    const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+    const metadata = { name: "maps" };
+    const rules = [{ apiGroups: [""], resources: ["configmaps"], verbs: ["get", "list"] }];
+    await create(`${rbac}/roles`, { metadata, rules });
+    await create(`${rbac}/rolebindings`, {
+      metadata,
+      roleRef: { kind: "Role", name: "maps" },
+      subjects: [{ kind: "User", name: "bob" }],
+    });
+    await using tab = await page.openTab(
+      new URL("#/configmaps/default/settings/history", page.url()).href,
+    );
+    await userOf(tab).signIn("bob-1");
+    for (const text of ["by ann", "data.color", "The values are shown only to users who may"])
+      await tab.waitForText(text);
+    await picture(tab, "withheld");
+    expect(await tab.locator(".timeline :is(.difference, [role=alert])").count()).toBe(0);
+    await s.call("DELETE", `${rbac}/rolebindings/maps`);
+  });
+
   /** Returns the token of a new ServiceAccount of kube-system, which is an administrator. */
   const adminToken = async (name: string): Promise<string> => {
     await create(ACCOUNTS, { metadata: { name } });
