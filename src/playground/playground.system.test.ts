@@ -165,7 +165,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     );
     await saveScreenshots(page, "editor");
     await createFromYaml(crdYaml.replace("max: 3", "max: 8"));
-    await page.waitForText("Pool workers.");
+    await page.waitForText("Pool workers in default.");
   });
 
   test("offline, draws the applications, and marks a policy and a changed class", async () => {
@@ -275,7 +275,7 @@ metadata: { name: outside }
 webhooks:
   - name: outside.example.com
     clientConfig: { url: "https://127.0.0.1:${webhook.port}/" }
-    rules: [{ operations: [CREATE], apiGroups: [apps], apiVersions: [v1], resources: [deployments] }]
+    rules: [{ operations: ["*"], apiGroups: [apps], apiVersions: [v1], resources: [deployments] }]
     admissionReviewVersions: [v1]
     sideEffects: None`);
     await page.until("location.hash.endsWith('/outside')");

@@ -1,4 +1,4 @@
-# The CEL rule rejects the Pool at the end. Select Create to see the error, then correct the Pool.
+# The CEL rule rejects the Pool at the end. Select Apply to see the error, then correct the Pool.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
