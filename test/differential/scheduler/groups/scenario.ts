@@ -53,7 +53,7 @@ export class Scenario {
 
   constructor(random: Random) {
     this.#random = random;
-    this.isPinned = random.chance(0.65);
+    this.isPinned = random.chance(0.8);
   }
 
   *steps(pods: () => readonly PodState[]): Generator<Step> {
@@ -144,12 +144,17 @@ export class Scenario {
 
   #node(): Step {
     const name = `n${this.#cpus.size}`;
-    this.#cpus.set(name, 1 + this.#random.below(4));
+    this.#cpus.set(name, 2 + this.#random.below(2));
     return { type: "node", name, cpus: this.#cpus.get(name)! };
   }
 
   #priority(): PriorityName {
-    return this.isPinned ? this.#random.pick(["low", "middle", "high"] as const) : "low";
+    if (!this.isPinned) return "low";
+    const names = ["low", "middle", "high"] as const;
+    // Mostly rising, so that later pods preempt.
+    return this.#random.chance(0.8)
+      ? names[Math.min(Math.floor(this.#count / 5), 2)]!
+      : this.#random.pick(names);
   }
 
   #group(minCount: number | undefined): GroupPlan {

@@ -1,5 +1,6 @@
 // An API server with its scheduler. The test plays the kubelets.
 import type * as core from "../../../../src/api/gen/core/v1.ts";
+import type { PodGroup } from "../../../../src/api/gen/scheduling/v1beta1.ts";
 import { condition } from "../../../../src/api/rules/conditions.ts";
 import { INITIALLY_SCHEDULED, minCountOf } from "../../../../src/api/rules/pod-groups.ts";
 import { timestamp } from "../../../../src/api/rules/time.ts";
@@ -15,6 +16,11 @@ import type { ApiTransport } from "../../../../src/client/transport.ts";
 import { type PodPlan, type PodState, priorities, type Step } from "./scenario.ts";
 
 export type StartScheduler = () => Promise<AsyncDisposable>;
+
+const isIn =
+  ({ metadata }: PodGroup) =>
+  ({ group }: PodState): boolean =>
+    group === metadata.name;
 
 export class Side implements AsyncDisposable {
   /** As of the last `view`. */
@@ -90,25 +96,30 @@ export class Side implements AsyncDisposable {
       group: spec.schedulingGroup?.podGroupName,
       node: spec.nodeName,
     }));
-    const membersOf = (name = ""): PodState[] => this.pods.filter(({ group }) => group === name);
+    const groups = (await resource(this.#api, podGroups, this.#namespace).list()).items;
+    // Upstream may try a gang once more after it has lost a member, so its last verdict is open.
+    const short = new Set(
+      groups
+        .filter((each) => this.pods.filter(isIn(each)).length < minCountOf(each))
+        .map(({ metadata }) => metadata.name),
+    );
     for (const pod of items) {
       const { name = "", deletionTimestamp } = pod.metadata;
+      const group = pod.spec.schedulingGroup?.podGroupName;
       const { reason, message } = condition(pod, "PodScheduled") ?? {};
       const node = pod.spec.nodeName && (showsNodes ? pod.spec.nodeName : "a node");
       // A member's message depends on its turn, and that on how often each has been tried.
-      const words = pod.spec.schedulingGroup ? "" : message;
-      view[`pod[${name}]`] =
-        node ?? `${reason}: ${words}; nominated for ${pod.status?.nominatedNodeName}`;
+      const verdict = short.has(group) ? "waits" : `${reason}: ${group ? "" : message}`;
+      view[`pod[${name}]`] = node ?? `${verdict}; nominated for ${pod.status?.nominatedNodeName}`;
       if (!deletionTimestamp) continue;
       this.#victims[`victim[${name}]`] = String(condition(pod, "DisruptionTarget")?.message);
       await this.#delete(name);
     }
-    for (const group of (await resource(this.#api, podGroups, this.#namespace).list()).items) {
+    for (const group of groups) {
+      const { name } = group.metadata;
       const { status, reason, message = "" } = condition(group, INITIALLY_SCHEDULED) ?? {};
-      // Upstream may try a gang once more after it has lost a member.
-      const isShort = membersOf(group.metadata.name).length < minCountOf(group);
-      const words = isShort ? "" : message.replaceAll(/\d+ scheduled, \d+ remaining/g, "COUNTS");
-      view[`group[${group.metadata.name}]`] = `${status} ${reason}: ${words}`;
+      const words = message.replaceAll(/\d+ scheduled, \d+ remaining/g, "COUNTS");
+      view[`group[${name}]`] = short.has(name) ? "short" : `${status} ${reason}: ${words}`;
     }
     return { ...view, ...this.#victims };
   }
