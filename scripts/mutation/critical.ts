@@ -243,8 +243,13 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   pruning: {
-    files: ["src/backup/location.ts", "src/backup/prune.ts"],
-    tests: ["src/backup/location", "src/backup/prune"],
+    files: [
+      "src/backup/location.ts",
+      "src/backup/named-file.ts",
+      "src/backup/prune.ts",
+      "src/backup/retention.ts",
+    ],
+    tests: ["src/backup/location", "src/backup/named-file", "src/backup/prune"],
   },
   mounts: {
     files: ["src/kubelet/volumes/manager.ts"],

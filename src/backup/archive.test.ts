@@ -98,8 +98,8 @@ test.each([1, 2, 3])("format %d is read", async (format) => {
 
 test("a newer format is refused", async () => {
   const file = await encode(header());
-  file.writeUInt32LE(5, FORMAT_OFFSET);
-  await expect(decode(file)).rejects.toThrow("newer version of kubun (format 5,");
+  file.writeUInt32LE(6, FORMAT_OFFSET);
+  await expect(decode(file)).rejects.toThrow("newer version of kubun (format 6,");
 });
 
 test("a refused file is closed", async () => {

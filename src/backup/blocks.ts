@@ -1,7 +1,7 @@
 // Finds the blocks of a file that have changed since it was copied, by their digests.
 import { createCipheriv, randomBytes } from "node:crypto";
-import { readSync } from "node:fs";
-import { CHUNK_SIZE, extentsOf } from "./read-tree.ts";
+import { type BigIntStats, readSync } from "node:fs";
+import { CHUNK_SIZE, extentsOf, readData } from "./read-tree.ts";
 import type { FileChunk } from "./state.ts";
 
 const BLOCK_SIZE = 16 * 2 ** 10;
@@ -67,6 +67,15 @@ function* chunksOf(fd: number, size: number, buffer: Buffer): Generator<Chunk> {
       at = until;
     }
   if (chunk) yield chunk;
+}
+
+/** Reads a file that fits in `buffer`. One that has as many blocks as bytes is not asked for holes. */
+export function* readDense(fd: number, stats: BigIntStats, buffer: Buffer): Generator<FileChunk> {
+  const size = Number(stats.size);
+  if (stats.blocks * 512n < size) return yield* readData(fd, size);
+  const bytes = buffer.subarray(0, size);
+  fill(bytes, fd, 0);
+  if (size > 0) yield { type: "data", offset: 0, bytes };
 }
 
 /** Reads a file's data, and reports the digests of exactly what it yields. */

@@ -38,11 +38,15 @@ test.skipIf(lacks("root", "mkfs.xfs", "/dev/loop-control")).each([
   fs.writeFileSync(table, randomBytes(16 * MIB));
   using writer = new TreeWriter(join(disk, "copy"));
   const reflink = clones ? (fd: number) => writer.reflink(fd) : undefined;
-  using copy = new VolumeCopy(volume, "node/volumes/v", {
-    scratchDir: disk,
-    reflink,
-    nextId: () => 1,
-  });
+  using copy = new VolumeCopy(
+    { hostPath: volume, path: "node/volumes/v" },
+    {
+      // The node's directory is on another disk.
+      scratchDir: tmpdir(),
+      reflink,
+      nextId: () => 1,
+    },
+  );
   const parents = new TreeReader().read(
     Buffer.from(join(disk, "source/node")),
     Buffer.from("node"),
@@ -63,11 +67,11 @@ test.skipIf(lacks("root", "mkfs.xfs", "/dev/loop-control")).each([
   const expected = fs.readFileSync(table);
   fs.writeFileSync(table, "changed after the pause", { flag: "r+" });
   transfer(copy.changes());
-  writer.finish();
+  await writer.finish();
 
   expect(fs.readFileSync(join(disk, "copy/node/volumes/v/table")).equals(expected)).toBe(true);
-  // The pause has looked at the file and its directory, and at none of the file's chunks.
-  expect([read, checks]).toEqual([bytesRead, 2]);
+  // The pause has looked at the file, twice, and its directory, and at none of the file's chunks.
+  expect([read, checks]).toEqual([bytesRead, 3]);
 });
 
 test.skipIf(lacks("root"))(

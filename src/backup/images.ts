@@ -6,6 +6,7 @@ import { basename, join } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { importedImages, untaggedImports } from "../cluster/images/imported.ts";
 import { imageStoreOf } from "../cluster/images/layer-sharing.ts";
+import { refersTo } from "../cluster/images/needed.ts";
 import { mountRuntimeFs, unmountRuntimeFs } from "../cluster/machine/runtime-fs.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
@@ -23,7 +24,7 @@ import type { ImageRecord } from "../runtime/images/store.ts";
 import { repackedConfig } from "../runtime/targets/export.ts";
 import { isBuiltIn, remoteTarget } from "../runtime/targets/runtime.ts";
 import type { ImageTarget } from "../runtime/targets/target.ts";
-import type { EntryContent, FileEntry, FilePart } from "./state.ts";
+import { entryOf, type FilePart } from "./state.ts";
 
 interface Layer {
   /** Layers with the same key have the same tar. */
@@ -51,7 +52,7 @@ interface LocalImage {
 type IsNeeded = (references: readonly string[]) => boolean;
 
 /** An import needs a name. One with a digest takes no tag from another image. */
-const nameOfUntagged = (id: string): string => `localhost/untagged@${id}`;
+export const nameOfUntagged = (id: string): string => `localhost/untagged@${id}`;
 
 async function* repackedWhole(dir: string, image: string): AsyncGenerator<Uint8Array> {
   yield* repackLayer(join(dir, "diff"));
@@ -114,7 +115,7 @@ async function containerdImages(
 }
 
 /** Returns the directory that has the nodes' image stores, which stays readable for `held`. */
-async function openStores(dir: DataDir, held: AsyncDisposableStack): Promise<string> {
+export async function openStores(dir: DataDir, held: AsyncDisposableStack): Promise<string> {
   const mountPoint = dir.file(RUNTIME_FS);
   if (!existsSync(mountPoint)) return dir.path;
   const needsMount =
@@ -126,24 +127,13 @@ async function openStores(dir: DataDir, held: AsyncDisposableStack): Promise<str
   return pathOfFd(fd, mountPoint);
 }
 
-const entry = (path: string, content: EntryContent): FileEntry => ({
-  type: "entry",
-  path: Buffer.from(path),
-  ...content,
-  mode: content.kind === "directory" ? 0o700 : 0o600,
-  uid: 0,
-  gid: 0,
-  modified: 0n,
-  xattrs: [],
-});
-
 const smallFile = (path: string, bytes: Uint8Array): FilePart[] => [
-  entry(path, { kind: "file", size: bytes.length }),
+  entryOf(path, { kind: "file", size: bytes.length }),
   { type: "data", offset: 0, bytes },
 ];
 
 export class LocalImages implements AsyncDisposable {
-  readonly #images: readonly LocalImage[];
+  #images: readonly LocalImage[];
   readonly #held: AsyncDisposableStack;
   /** The layers that were read, by key. */
   readonly #layers = new Map<string, { path: string; digest: string }>();
@@ -192,13 +182,22 @@ export class LocalImages implements AsyncDisposable {
     return [...new Set(this.#images.flatMap(({ ids, names }) => [...ids, ...names]))];
   }
 
-  async *read(): AsyncGenerator<FilePart> {
+  /** Keeps only the images that have one of these names, and gives them to the first node. */
+  narrow(wanted: readonly string[]): void {
+    const isWanted = ({ ids, names }: LocalImage): boolean =>
+      [...ids, ...names].some((each) => wanted.some((name) => refersTo(name, each)));
+    this.#images = this.#images.filter(isWanted).map((image) => ({ ...image, node: "node" }));
+  }
+
+  /**
+   * @param top their directory. It has the time in its name, because a cluster that has not started
+   *   since its restore still has the images of an earlier backup
+   */
+  async *read(top = `${RESTORED_IMAGES_PREFIX}${Date.now()}`): AsyncGenerator<FilePart> {
     if (this.#images.length === 0) return;
-    // A cluster that has not started since its restore still has the images of an earlier backup.
-    const top = `${RESTORED_IMAGES_PREFIX}${Date.now()}`;
-    yield entry(top, { kind: "directory" });
+    yield entryOf(top, { kind: "directory" });
     for (const [node, images] of Map.groupBy(this.#images, (image) => image.node)) {
-      yield entry(`${top}/${node}`, { kind: "directory" });
+      yield entryOf(`${top}/${node}`, { kind: "directory" });
       for (const [i, image] of images.entries())
         yield* this.#readImage(image, `${top}/${node}/${i}`);
     }
@@ -210,7 +209,7 @@ export class LocalImages implements AsyncDisposable {
 
   async *#readImage({ names, open }: LocalImage, dir: string): AsyncGenerator<FilePart> {
     using image = await open();
-    yield entry(dir, { kind: "directory" });
+    yield entryOf(dir, { kind: "directory" });
     const files = image.layers.map((_, i) => `${i}.tar`);
     for (const [i, layer] of image.layers.entries())
       yield* this.#readLayer(layer, `${dir}/${files[i]}`);
@@ -222,9 +221,10 @@ export class LocalImages implements AsyncDisposable {
 
   async *#readLayer({ key, tar }: Layer, path: string): AsyncGenerator<FilePart> {
     const earlier = this.#layers.get(key);
-    if (earlier) return yield entry(path, { kind: "hardlink", target: Buffer.from(earlier.path) });
+    if (earlier)
+      return yield entryOf(path, { kind: "hardlink", target: Buffer.from(earlier.path) });
     // Its size is not known yet. The chunks extend the file.
-    yield entry(path, { kind: "file", size: 0 });
+    yield entryOf(path, { kind: "file", size: 0 });
     const hash = createHash("sha256");
     let offset = 0;
     for await (const bytes of tar()) {

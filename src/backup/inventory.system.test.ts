@@ -13,6 +13,7 @@ import { lacks } from "../testing/needs.ts";
 import { LocalImages } from "./images.ts";
 import { Survey } from "./inventory.ts";
 import { headerOf } from "./read-state.ts";
+import { findSources } from "./read-volumes.ts";
 import { Summary } from "./summary.ts";
 import { removeTemporaries, settings, storedObject, stream, temporary, write } from "./testing.ts";
 import { TreeWriter } from "./write-tree.ts";
@@ -23,7 +24,7 @@ const cluster: ClusterFile = { ...settings, runtime: undefined };
 
 function surveyOf(dir: DataDir, objects: StoredObject[]): Survey {
   const survey = new Survey(dir, cluster);
-  survey.add({ type: "objects", revision: 1, objects });
+  survey.add(objects);
   return survey;
 }
 
@@ -54,9 +55,13 @@ test("only a bound volume that belongs in the data directory can be lost", async
     volume("nfs", "first", "Bound", { nfs: { server: "nas", path: "/" } }),
     volume("disk", "first", "Bound", { local: { path: dir.file("unmounted") } }),
   ];
-  expect(surveyOf(dir, objects).volumes().lost).toEqual(["pvc-a", "pvc-b"]);
+  const inventory = async () =>
+    surveyOf(dir, objects).volumes(
+      await findSources(dir, cluster, new Map(), new AsyncDisposableStack()),
+    );
+  expect((await inventory()).lost).toEqual(["pvc-a", "pvc-b"]);
   write(dir.file("node/volumes/pvc-a/table"));
-  const volumes = surveyOf(dir, objects).volumes();
+  const volumes = await inventory();
   expect(volumes).toEqual({
     held: ["pvc-a"],
     absent: ["pvc-b", "pvc-joined", "pvc-released", "nfs", "disk"],
@@ -64,7 +69,10 @@ test("only a bound volume that belongs in the data directory can be lost", async
   });
   const summary = new Summary();
   await Array.fromAsync(summary.count(stream({ ...headerOf(cluster, true), volumes })));
-  expect(() => summary.checkNothingLost()).toThrow(/lacks 1 volume .*: pvc-b\./);
+  expect(summary.describeMissing()).toStartWith("1 volume: pvc-b (its directory is missing");
+  expect(surveyOf(dir, objects).farVolumes(volumes.held)).toEqual([
+    { name: "pvc-joined", node: "joined", isBound: true },
+  ]);
 });
 
 test.skipIf(lacks("root"))(
@@ -93,7 +101,7 @@ test.skipIf(lacks("root"))(
     const copy = temporary();
     using writer = new TreeWriter(copy);
     for await (const part of images.read()) writer.add(part);
-    writer.finish();
+    await writer.finish();
     const saved = join(copy, readdirSync(copy)[0]!, "node");
     const store = new ImageStore(temporary());
     for (const name of readdirSync(saved)) await importArchive(store, join(saved, name));

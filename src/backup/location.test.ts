@@ -16,16 +16,12 @@ import * as owner from "../cluster/model/owner.ts";
 import * as ffi from "../platform/ffi.ts";
 import { tryLockDirectory } from "../platform/file-lock.ts";
 import { encodeArchive } from "./archive.ts";
-import {
-  type BackupLocation,
-  nextBackupName,
-  openLocation,
-  s3Location,
-  writeNamedBackup,
-} from "./location.ts";
+import { type BackupLocation, nextBackupName, openLocation, s3Location } from "./location.ts";
+import { writeNamedBackup } from "./named-file.ts";
 import type { Bucket } from "./s3/bucket.ts";
 import { S3Error } from "./s3/replies.ts";
 import type { BackupPart } from "./state.ts";
+import { newBackup } from "./testing.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-location-"));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -63,27 +59,27 @@ async function backUpOver(before: string, parts = headerOnly(false)) {
   writeFileSync(join(parent, "file"), before);
   const { location } = openLocation(parent, undefined);
   const notes: string[] = [];
-  await writeNamedBackup(location, "file", encodeArchive(parts), (line) => notes.push(line)).catch(
-    ({ message }: Error) => notes.push(message),
-  );
+  await writeNamedBackup(location, "file", newBackup(encodeArchive(parts)), (line) =>
+    notes.push(line),
+  ).catch(({ message }: Error) => notes.push(message));
   const names = readdirSync(parent).sort();
   return { notes, files: names.map((name) => readFileSync(join(parent, name), "latin1")) };
 }
 
 const aBackup = expect.stringMatching(/^kubunbak.{40}/s);
 
-test.each(["my notes of the day", "x"])(
+test.each(["my notes of the day", "x", "kubunbak, truncated"])(
   "a file with %j is kept beside the backup",
   async (text) => {
     expect(await backUpOver(text)).toEqual({
       files: [aBackup, text],
-      notes: [expect.stringMatching(/file was not a backup.* kept in .*file\.replaced-\d+/)],
+      notes: [expect.stringMatching(/file was not a backup.* kept as .*file\.replaced-\d+/)],
     });
   },
 );
 
-test.each(["", "kubunbak, truncated"])("a file with %j is replaced", async (text) => {
-  expect(await backUpOver(text)).toEqual({ files: [aBackup], notes: [] });
+test("an empty file is replaced", async () => {
+  expect(await backUpOver("")).toEqual({ files: [aBackup], notes: [] });
 });
 
 test("a backup that fails leaves another file in its place", async () => {
@@ -126,9 +122,9 @@ test("a conditional write replaces no file, and no write replaces a directory", 
   expect(await textOf(location.read("file"))).toBe("first");
   expect(statSync(join(parent, "file")).mode & 0o777).toBe(0o600);
   mkdirSync(join(parent, "directory"));
-  await expect(writeNamedBackup(location, "directory", content(""), () => {})).rejects.toThrow(
-    "is not a regular file",
-  );
+  await expect(
+    writeNamedBackup(location, "directory", newBackup(content("")), () => {}),
+  ).rejects.toThrow("is not a regular file");
 });
 
 test("only a path with a final slash that is written to creates a directory", () => {
@@ -182,7 +178,12 @@ describe("a named backup in S3", () => {
       },
     };
     const location = s3Location(bucket as Bucket, "dev/");
-    const errors = await writeNamedBackup(location, "file", content("new"), () => {}).then(
+    const errors = await writeNamedBackup(
+      location,
+      "file",
+      newBackup(content("new")),
+      () => {},
+    ).then(
       () => [],
       ({ message }: Error) => [message],
     );
@@ -196,7 +197,6 @@ describe("a named backup in S3", () => {
 
   test.each<[string, string | undefined, Failures, unknown[]]>([
     ["is new", undefined, {}, ["new"]],
-    ["replaces a backup", "kubunbak", {}, ["new"]],
     ["keeps a copy of another object", "notes", {}, ["new", "notes"]],
     ["needs only the permission to write", undefined, writeOnly, ["new"]],
     ["leaves an object that it can list", "notes", { get: "AccessDenied" }, [unreadable, "notes"]],
@@ -209,14 +209,13 @@ describe("a named backup in S3", () => {
   });
 });
 
-test("S3 sets aside and deletes below its prefix", async () => {
+test("S3 deletes below its prefix", async () => {
   const keys: string[] = [];
   const record = async (key: string): Promise<void> => void keys.push(key);
-  const bucket = { name: "backups", put: record, delete: record } as unknown as Bucket;
+  const bucket = { name: "backups", delete: record } as unknown as Bucket;
   const location = s3Location(bucket, "dev/");
-  expect(await location.setAside("a", ".old")).toBe("s3://backups/dev/a.old");
   await location.delete("a");
-  expect(keys).toEqual(["dev/a.old", "dev/a"]);
+  expect(keys).toEqual(["dev/a"]);
 });
 
 test("a file that this user may not read has no head, and another failure is thrown", async () => {

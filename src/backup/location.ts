@@ -4,13 +4,16 @@ import {
   closeSync,
   createReadStream,
   existsSync,
+  lstatSync,
   openSync,
   readdirSync,
   renameSync,
   rmSync,
   statSync,
 } from "node:fs";
+import type { FileHandle } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { UsageError } from "../api/options/usage-error.ts";
 import { readS3Settings } from "../cluster/credentials/s3-settings.ts";
 import { isS3, parseBackupLocation } from "../cluster/model/backup-settings.ts";
@@ -18,7 +21,6 @@ import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { explainFullDisk } from "../cluster/model/full-disk.ts";
 import { chownToSudoUser, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
 import { ignoreSystemError, SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
-import { backupMagic } from "../platform/backup-magic.ts";
 import { errorCode } from "../platform/errors.ts";
 import { tryLock } from "../platform/ffi.ts";
 import { PARTIAL_SUFFIX, writeDurableStream } from "../platform/files.ts";
@@ -28,6 +30,16 @@ import { readHead } from "./archive.ts";
 import { backupName, withoutTime } from "./names.ts";
 import { Bucket } from "./s3/bucket.ts";
 import { S3Error } from "./s3/replies.ts";
+
+/** How an earlier file and a new one of the same name are both kept. */
+export interface Clash {
+  /** The name that the earlier file gets. With `new`, it is only temporary. */
+  old: string;
+  /** The name that the new file gets instead. */
+  new?: string;
+}
+
+type Decide = () => Promise<Clash | undefined>;
 
 export interface BackupLocation {
   /** Returns the path or URL of a file at this location. */
@@ -40,8 +52,10 @@ export interface BackupLocation {
   read(name: string): AsyncIterable<Uint8Array>;
   /** The first bytes of a file. Empty if there is no such file, and undefined if access is denied. */
   head(name: string, length: number): Promise<Buffer | undefined>;
-  /** Preserves a file that is about to be written, under its name plus `suffix`. Returns that path. */
-  setAside(name: string, suffix: string): Promise<string>;
+  /** The last bytes of a file, or all of a shorter one. */
+  tail(name: string, length: number): Promise<Buffer>;
+  /** Like `write`. `decide` is asked after the content has ended, and may keep the earlier file. */
+  replace(name: string, content: AsyncIterable<Uint8Array>, decide: Decide): Promise<void>;
   list(): Promise<string[]>;
   delete(name: string): Promise<void>;
 }
@@ -77,6 +91,24 @@ async function collectPartialFiles(path: string): Promise<Disposable> {
   return held;
 }
 
+async function writeFile(
+  path: string,
+  content: AsyncIterable<Uint8Array>,
+  finalPath?: () => Promise<string>,
+): Promise<void> {
+  if (existsSync(path) && !statSync(path).isFile())
+    throw new UsageError(`${path} is not a regular file; use - for standard output`);
+  using _ = await collectPartialFiles(path);
+  const write = async (file: FileHandle): Promise<void> => {
+    // Scheduled backups in root's state directory stay owned by root.
+    if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) chownToSudoUser(file.fd);
+    for await (const piece of content) await file.writeFile(piece);
+  };
+  await writeDurableStream(path, 0o600, write, finalPath).catch((error: unknown) => {
+    throw explainFullDisk(error, path);
+  });
+}
+
 function directory(dir: string): BackupLocation {
   return {
     displayPath: (name) => join(dir, name),
@@ -84,17 +116,14 @@ function directory(dir: string): BackupLocation {
       const path = realPath(join(dir, name));
       if (onlyIfAbsent && existsSync(path))
         throw errorWithCode(`${path} exists`, "PreconditionFailed");
-      if (existsSync(path) && !statSync(path).isFile())
-        throw new UsageError(`${path} is not a regular file; use - for standard output`);
-      using _ = await collectPartialFiles(path);
-      await writeDurableStream(path, 0o600, async (file) => {
-        // Scheduled backups in root's state directory stay owned by root.
-        if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) chownToSudoUser(file.fd);
-        for await (const piece of content) await file.writeFile(piece);
-      }).catch((error: unknown) => {
-        throw explainFullDisk(error, path);
-      });
+      await writeFile(path, content);
     },
+    replace: (name, content, decide) =>
+      writeFile(join(dir, name), content, async () => {
+        const clash = await decide();
+        if (clash && !clash.new) renameSync(join(dir, name), join(dir, clash.old));
+        return join(dir, clash?.new ?? name);
+      }),
     read: (name) => createReadStream(join(dir, name), { highWaterMark: 2 ** 20 }),
     async head(name, length) {
       // Reading a FIFO would block, and `write` refuses it.
@@ -104,10 +133,9 @@ function directory(dir: string): BackupLocation {
         return undefined;
       });
     },
-    async setAside(name, suffix) {
-      const path = realPath(join(dir, name));
-      renameSync(path, path + suffix);
-      return path + suffix;
+    tail(name, length) {
+      const start = Math.max(0, statSync(join(dir, name)).size - length);
+      return buffer(createReadStream(join(dir, name), { start }));
     },
     list: async () => readdirSync(dir),
     delete: async (name) => rmSync(join(dir, name), { force: true }),
@@ -144,9 +172,21 @@ export function s3Location(bucket: Bucket, prefix: string): BackupLocation {
         throw error;
       }
     },
-    async setAside(name, suffix) {
-      await this.write(name + suffix, this.read(name));
-      return displayPath(name + suffix);
+    tail: (name, length) => bucket.tail(prefix + name, length).catch(explain(name)),
+    // S3 cannot rename, and an upload's key is chosen before its first part.
+    async replace(name, content, decide) {
+      const copy = (from: string, to: string): Promise<void> => this.write(to, this.read(from));
+      let clash: Clash | undefined;
+      async function* thenSetAside(): AsyncGenerator<Uint8Array> {
+        yield* content;
+        clash = await decide();
+        if (clash) await copy(name, clash.old);
+      }
+      await this.write(name, thenSetAside());
+      if (!clash?.new) return;
+      await copy(name, clash.new);
+      await copy(clash.old, name);
+      await this.delete(clash.old);
     },
     list: async () =>
       (await bucket.list(prefix).catch(explain(""))).map((key) => key.slice(prefix.length)),
@@ -185,50 +225,14 @@ export function openLocation(
     return { location: directory(path) };
   if (!existsSync(forWriting ? dirname(path) : path))
     throw new UsageError(`${forWriting ? dirname(path) : path} does not exist`);
-  return { location: directory(dirname(path)), name: basename(path) };
-}
-
-/**
- * Writes a backup to a file that the user has named. It replaces an earlier backup. Any other file
- * is kept under another name, rather than refused, because scripts rely on the command's success.
- * A file that cannot be read is never replaced.
- */
-export async function writeNamedBackup(
-  location: BackupLocation,
-  name: string,
-  content: AsyncIterable<Uint8Array>,
-  note: (line: string) => void,
-): Promise<void> {
-  const head = await location.head(name, backupMagic.length);
-  if (!head) return await writeUnseen(location, name, content);
-  const hasOtherContent = head.length > 0 && !head.equals(backupMagic);
-  async function* thenSetAside(): AsyncGenerator<Uint8Array> {
-    yield* content;
-    if (!hasOtherContent) return;
-    const kept = await location.setAside(name, `.replaced-${Date.now()}`);
-    note(`${location.displayPath(name)} was not a backup, so its content is kept in ${kept}.`);
-  }
-  await location.write(name, thenSetAside());
-}
-
-/** Writes a file that this user may not read, provided that there is none yet. */
-async function writeUnseen(
-  location: BackupLocation,
-  name: string,
-  content: AsyncIterable<Uint8Array>,
-): Promise<void> {
-  const exists = new Error(
-    `${location.displayPath(name)} exists and cannot be read, so it is not replaced: choose another name, or allow reading it`,
-  );
-  // Not every S3 server obeys the condition of the write.
-  if ((await listIfAllowed(location)).includes(name)) throw exists;
-  await location.write(name, content, true).catch((error: unknown) => {
-    throw errorCode(error) === "PreconditionFailed" ? exists : error;
-  });
+  // A link stays, and the file behind it is replaced.
+  const isLink = forWriting && lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
+  const file = isLink ? realPath(path) : path;
+  return { location: directory(dirname(file)), name: basename(file) };
 }
 
 /** Credentials for writing alone see no names. */
-async function listIfAllowed(location: BackupLocation): Promise<string[]> {
+export async function listIfAllowed(location: BackupLocation): Promise<string[]> {
   try {
     return await location.list();
   } catch (error) {

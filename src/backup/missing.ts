@@ -1,35 +1,45 @@
 // Keeps a restored cluster from hiding what its backup lacks.
 import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { DATA_REQUIRED_ANNOTATION, SIMULATED_VOLUMES_DIR } from "../api/rules/local-volumes.ts";
 import { isTerminal } from "../api/rules/pods.ts";
+import { waitingVolumeProblems } from "../cluster/health/backups.ts";
 import { unavailableImagesOf } from "../cluster/health/restored.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
-import { BACKUP_IMAGES_FILE } from "../cluster/model/layout.ts";
-import { nodeHomes, volumeNameOf, volumesDirOf } from "../cluster/model/node-layout.ts";
-import { tryReadDir } from "../cluster/model/state-dir.ts";
+import { BACKUP_IMAGES_FILE, RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
+import {
+  nodeHome,
+  nodeHomes,
+  nodeName,
+  nodeNames,
+  volumeNameOf,
+  volumesDirOf,
+} from "../cluster/model/node-layout.ts";
 import { relativeKeyOf, type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
+import { selectNodeFiles } from "./host-paths.ts";
+import { hostnameOf, provisionedDirectoryOf, withPathIn } from "./provisioned.ts";
 import { editStoredObject } from "./separate.ts";
 import type { BackupHeader } from "./state.ts";
+import { volumeDirsIn } from "./volume-sources.ts";
 import { podsOf } from "./workloads.ts";
 
 /**
  * Marks a hostPath volume whose data the copy lacks, so that no empty directory is created in its
  * place. A local volume needs no mark, because its directory must always exist.
  * @param copied the names of the volumes whose data the copy has
- * @param hasMachineFiles false if the nodes have their own root directories
+ * @param isOnNode whether a path exists on a node of the copy
  */
 function requiringData(
   volume: core.PersistentVolume,
   copied: ReadonlySet<string>,
-  hasMachineFiles: boolean,
+  isOnNode: (path: string) => boolean,
 ): core.PersistentVolume | undefined {
   const { metadata, spec } = volume;
   const path = spec.hostPath?.path;
   if (path === undefined || !spec.claimRef?.uid || copied.has(metadata.name!)) return undefined;
-  if (path.startsWith(SIMULATED_VOLUMES_DIR) || (hasMachineFiles && existsSync(path)))
-    return undefined;
+  if (path.startsWith(SIMULATED_VOLUMES_DIR) || isOnNode(path)) return undefined;
   const annotations = { ...metadata.annotations, [DATA_REQUIRED_ANNOTATION]: "true" };
   return { ...volume, metadata: { ...metadata, annotations } };
 }
@@ -41,11 +51,42 @@ export function markingMissingData(
 ): (object: StoredObject) => StoredObject {
   const copied = volumesIn(dir, cluster);
   const prefix = storePrefixOf(cluster);
+  const isOnNode = (path: string): boolean =>
+    cluster.isolateNodes
+      ? nodeHomes(dir, cluster).some(
+          (home) =>
+            selectNodeFiles(home.dir, cluster, home.index, new Map([[path, true]])).places.size > 0,
+        )
+      : existsSync(path);
   return (object) =>
     cluster.runtime !== "none" && relativeKeyOf(object, prefix).startsWith("persistentvolumes/")
       ? editStoredObject<core.PersistentVolume>(object, (volume) =>
-          requiringData(volume, copied, !cluster.isolateNodes),
+          requiringData(volume, copied, isOnNode),
         )
+      : object;
+}
+
+/**
+ * Returns an edit of a copy's objects that gives its provisioned volumes their paths in `dir`.
+ * @param hasOriginal whether the other machines stay with the original. If not, their paths stay
+ */
+export function relocatingVolumes(
+  dir: DataDir,
+  cluster: ClusterFile,
+  hasOriginal: boolean,
+): (object: StoredObject) => StoredObject {
+  const homes = nodeNames(cluster).map((_, index) => nodeHome(dir, cluster, index));
+  const relocate = (volume: core.PersistentVolume): core.PersistentVolume | undefined => {
+    if (!volume.spec.local || !provisionedDirectoryOf(volume, cluster)) return undefined;
+    const home =
+      homes.find((each) => existsSync(join(volumesDirOf(each), volume.metadata.name!))) ??
+      homes.find(({ index }) => hostnameOf(volume) === nodeName(cluster, index)) ??
+      (hasOriginal ? homes[0] : undefined);
+    return home && withPathIn(volume, volumesDirOf(home));
+  };
+  return (object) =>
+    relativeKeyOf(object, storePrefixOf(cluster)).startsWith("persistentvolumes/")
+      ? editStoredObject(object, relocate)
       : object;
 }
 
@@ -79,7 +120,13 @@ export function recordImages(
 }
 
 /** The names of the PersistentVolumes that have a directory in a data directory. */
-export const volumesIn = (dir: DataDir, cluster: ClusterFile): Set<string> =>
-  new Set(
-    nodeHomes(dir, cluster).flatMap((home) => tryReadDir(volumesDirOf(home)).map(volumeNameOf)),
-  );
+export function volumesIn(dir: DataDir, cluster: ClusterFile): Set<string> {
+  const parents = [...nodeHomes(dir, cluster).map(volumesDirOf), dir.file(RESTORED_VOLUMES_DIR)];
+  return new Set(parents.flatMap(volumeDirsIn).map(volumeNameOf));
+}
+
+/** Tells the user of a restore or clone about the volumes of other machines. */
+export function noteWaitingVolumes(dir: DataDir, note: (line: string) => void): void {
+  for (const { message, remedy } of waitingVolumeProblems(dir))
+    note(`${message[0]!.toUpperCase()}${message.slice(1)}. Once the cluster runs, ${remedy}.`);
+}

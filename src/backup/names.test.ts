@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { backupName, backupsToPrune } from "./names.ts";
+import { abandonedPartials, backupName, newestFirst } from "./names.ts";
 
 test("--keep keeps the last backups, whatever the clock said when they were taken", () => {
   const cluster = { name: "dev", id: "0000000a" };
@@ -9,29 +9,27 @@ test("--keep keeps the last backups, whatever the clock said when they were take
     const name = backupName(cluster, new Date(Date.UTC(year, 0)), kept);
     taken.push(name);
     kept.push(name);
-    const pruned = backupsToPrune(kept.toSorted(), cluster, name, 3);
-    kept = kept.filter((other) => !pruned.includes(other));
+    const last = newestFirst(kept.toSorted(), cluster.id).slice(0, 3);
+    kept = last.map((each) => each.name).reverse();
     expect(kept).toEqual(taken.slice(-3));
   }
   expect(taken[1]).toBe("dev-0000000a-20310101T000000Z.backup");
   expect(taken[4]).toBe("dev-0000000a-20320101T000000Z.1.backup");
 });
 
-test("retention deletes only this cluster's oldest backups, and its leftovers", () => {
+test("retention sees only this cluster's backups, and its leftovers", () => {
   const name = (id: string, day: number) => `dev-${id}-2030010${day}T000000Z.backup`;
   const names = [3, 1, 4, 2].map((day) => name("0000000a", day));
   const others = [name("0000000b", 1), "notes.backup", `${names[1]}.0123abcd.partial`];
-  expect(backupsToPrune([...names, ...others], { id: "0000000a" }, name("0000000a", 4), 2)).toEqual(
-    [names[3], names[1], others[2]] as string[],
-  );
+  const all = [...names, ...others];
+  expect(newestFirst(all, "0000000a").map((each) => each.name)).toEqual(names.toSorted().reverse());
+  expect(abandonedPartials(all, { id: "0000000a" }, name("0000000a", 4))).toEqual([others[2]!]);
 });
 
 test("the partial file of a backup that may still be running is kept", () => {
   const name = (day: number) => `dev-0000000a-2030010${day}T000000Z.backup`;
   const partial = [name(2), name(3), "notes"].map((each) => `${each}.0123abcd.partial`);
-  expect(backupsToPrune([name(1), name(2), ...partial], { id: "0000000a" }, name(2), 2)).toEqual(
-    [],
-  );
+  expect(abandonedPartials(partial, { id: "0000000a" }, name(2))).toEqual([]);
 });
 
 test("a second backup within one second begins no new series", () => {

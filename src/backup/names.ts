@@ -42,23 +42,13 @@ export function backupName(
   return `${name}-${id}-${time}${series > 0 ? `.${series}` : ""}.backup`;
 }
 
-/**
- * Returns the backups to delete so that `keep` of this cluster remain. It never returns `newest`,
- * or another cluster's.
- */
-export function backupsToPrune(
+/** The partial files that this cluster's backups before `newest` have left when they were killed. */
+export const abandonedPartials = (
   names: readonly string[],
   { id }: Pick<ClusterFile, "id">,
   newest: string,
-  keep: number,
-): string[] {
-  const others = newestFirst(names, id)
-    .map(({ name }) => name)
-    .filter((name) => name !== newest);
-  // Partial files are left by backups that were killed.
-  const partial = names.filter((name) => {
+): string[] =>
+  names.filter((name) => {
     const position = PARTIAL_SUFFIX.test(name) && positionOf(name.replace(PARTIAL_SUFFIX, ""), id);
     return position && compare(position, positionOf(newest, id)!) < 0;
   });
-  return [...others.slice(keep - 1), ...partial];
-}

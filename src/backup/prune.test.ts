@@ -19,29 +19,39 @@ class Backups {
   readonly files = new Map<number, BackupPart[] | Error>();
   readonly notes: string[] = [];
   readonly deleted: number[] = [];
-  readonly #location = {
+  readonly #location: Partial<BackupLocation> = {
     displayPath: (name) => `/backups/${name}`,
     list: async () => [...this.files.keys()].map(nameOf),
     read: (name) => {
       const parts = this.files.get(dayOf(name)) ?? failure("ENOENT");
       if (parts instanceof Error) throw parts;
-      return encodeArchive(stream(...parts)) as AsyncIterable<Uint8Array>;
+      // A header without a list of volumes is older than the index.
+      const format = (parts[0] as BackupHeader).volumes ? undefined : 4;
+      return encodeArchive(stream(...parts), format) as AsyncIterable<Uint8Array>;
+    },
+    async tail(name) {
+      return Buffer.concat(await Array.fromAsync(this.read!(name)));
     },
     delete: async (name) => {
       this.deleted.push(dayOf(name));
       this.files.delete(dayOf(name));
     },
-  } as BackupLocation;
+  };
 
   add(day: number, fields: Partial<BackupHeader> = {}): this {
-    this.files.set(day, [{ type: "header", cluster, hasVolumes: true, ...fields } as BackupHeader]);
+    const header = { type: "header", cluster, hasVolumes: true, ...fields } as BackupHeader;
+    const held = fields.volumes?.held ?? [];
+    this.files.set(day, [
+      header,
+      ...held.map((name) => ({ type: "volume" as const, name, size: 1 })),
+    ]);
     return this;
   }
 
   /** Returns the days that remain. */
   async prune(newest: number, keep: number): Promise<number[]> {
     const note = (line: string): void => void this.notes.push(line);
-    await pruneBackups(this.#location, cluster, nameOf(newest), keep, note);
+    await pruneBackups(this.#location as BackupLocation, cluster, nameOf(newest), keep, note);
     return [...this.files.keys()];
   }
 }
@@ -133,7 +143,12 @@ test("--keep keeps the backups of a lost volume, until it is back or deleted", a
 
 test("--keep keeps the last backup that the kubun before an upgrade can restore", async () => {
   const by = (version: string, format: number, hasImages?: boolean) =>
-    ({ version, cluster: { ...cluster, format }, hasImages }) as Partial<BackupHeader>;
+    ({
+      version,
+      cluster: { ...cluster, format },
+      hasImages,
+      volumes: { held: [], absent: [], lost: [] },
+    }) as unknown as Partial<BackupHeader>;
   const old = by("1.0.0", FORMAT - 1);
   const unconverted = by("2.0.0", FORMAT - 1, true);
   const current = by("2.0.0", FORMAT, true);

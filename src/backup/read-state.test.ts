@@ -78,7 +78,9 @@ test("a backup has no logs, and nothing of a node without volumes", () => {
   const dir = temporary();
   for (const path of ["log/kubun.log", "node/kubelet/state", "node2/volumes/pvc-1/table"])
     write(join(dir, path));
-  const paths = [...readFiles(dir)].flatMap((part) => ("path" in part ? textOf(part.path) : []));
+  const paths = [...readFiles(dir)].flatMap((part) =>
+    part.type === "entry" ? textOf(part.path) : [],
+  );
   expect(paths).toEqual([
     "node2",
     "node2/volumes",

@@ -5,7 +5,12 @@ import { tmpdir } from "node:os";
 import { UsageError } from "../api/options/usage-error.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
-import { isNodeDir, RESTORED_IMAGES_PREFIX } from "../cluster/model/layout.ts";
+import {
+  isNodeDir,
+  NODE_DIR,
+  RESTORED_IMAGES_PREFIX,
+  RESTORED_VOLUMES_DIR,
+} from "../cluster/model/layout.ts";
 import { userEncryptionConfig } from "../cluster/model/spec.ts";
 import { tryReadDir } from "../cluster/model/state-dir.ts";
 import type { ObjectBatch } from "../cluster/model/stored-object.ts";
@@ -16,13 +21,14 @@ import { VERSION } from "../platform/version.ts";
 import { checkDecryptable, encryptionConfigOf } from "./encryption.ts";
 import { LocalImages } from "./images.ts";
 import { Survey } from "./inventory.ts";
+import { readOtherMachines } from "./read-machines.ts";
 import { TreeReader } from "./read-tree.ts";
-import { readVolumeNames, readVolumes } from "./read-volumes.ts";
+import { findSources, readVolumeNames, readVolumes } from "./read-volumes.ts";
 import { Spool } from "./spool.ts";
 import { type BackupHeader, type BackupPart, type FilePart, isIncludedInBackup } from "./state.ts";
 
 export interface ReadOptions {
-  /** Include the contents of this machine's volumes of the default StorageClass. */
+  /** Include the contents of the provisioned volumes, and of isolated nodes' hostPath volumes. */
   volumes: boolean;
   /** Include the images that users have added to the nodes or pushed to the cluster's registry. */
   images: boolean;
@@ -38,6 +44,11 @@ export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): BackupHeade
   hasVolumes,
 });
 
+const hasVolumes = (name: string): boolean => isNodeDir(name) || name === RESTORED_VOLUMES_DIR;
+
+/** Only the objects tell which of an isolated node's files are data. */
+const nodeFiles = new RegExp(`^${NODE_DIR}/(root|overlays)$`);
+
 const hasImages = (name: string): boolean =>
   name === "registry" || name.startsWith(RESTORED_IMAGES_PREFIX);
 
@@ -49,7 +60,9 @@ export function* readFiles(
   root: string,
   includes: (name: string) => boolean = () => true,
 ): Generator<FilePart> {
-  const reader = new TreeReader({ includes: isIncludedInBackup });
+  const reader = new TreeReader({
+    includes: (path) => isIncludedInBackup(path) && !nodeFiles.test(path),
+  });
   const names = tryReadDir(root).filter(
     (name) =>
       isIncludedInBackup(name) && (!isNodeDir(name) || existsSync(`${root}/${name}/volumes`)),
@@ -84,27 +97,33 @@ export async function* readState(
   // last page. A full disk is when a backup matters most.
   using batches = new Spool<ObjectBatch>(tmpdir(), "use memory");
   for await (const batch of readObjects(dir, cluster, note)) {
-    survey.add(batch);
+    survey.add(batch.objects);
     batches.add(batch);
   }
   await checkObjects?.(batches.read());
+  await survey.decrypt();
+  await using held = new AsyncDisposableStack();
+  const sources = volumes ? await findSources(dir, cluster, survey.hostPaths, held) : [];
   const isNeeded = (references: readonly string[]): boolean => survey.needsImage(references);
   // Without the images, their names are only a help.
   await using local = await LocalImages.open(dir, cluster, isNeeded).catch((error: unknown) => {
     if (images) throw error;
     return undefined;
   });
-  yield {
-    ...header,
-    hasImages: images,
-    localImages: local?.names,
-    volumes: volumes ? survey.volumes() : undefined,
+  const inventory = {
+    volumes: volumes ? survey.volumes(sources) : undefined,
     images: images ? survey.images(local?.references ?? []) : undefined,
   };
+  yield { ...header, hasImages: images, localImages: local?.names, ...inventory };
   yield* batches.read();
-  yield* readFiles(dir.path, (name) => !isNodeDir(name) && !hasImages(name));
-  const alternative = ", or leave volumes out with --volumes=false";
-  yield* volumes ? readVolumes(dir, cluster, { alternative }) : readVolumeNames(dir, cluster);
+  yield* readFiles(dir.path, (name) => !hasVolumes(name) && !hasImages(name));
+  yield* volumes ? readVolumes(dir, cluster, sources) : readVolumeNames(dir, cluster);
+  yield* readOtherMachines(dir, cluster, {
+    volumes: inventory.volumes ? survey.farVolumes(inventory.volumes.held) : [],
+    images: inventory.images?.absent ?? [],
+    hasOtherNodes: survey.hasOtherNodes,
+    note,
+  });
   if (!images) return;
   yield* readFiles(dir.path, hasImages);
   yield* local?.read() ?? [];

@@ -27,10 +27,12 @@ import {
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
+const DOT = Buffer.from(".");
 export const CHUNK_SIZE = 2 ** 20;
 
-const joinPath = (dir: Uint8Array | string, name: Uint8Array): Buffer =>
-  Buffer.concat([Buffer.from(dir), Buffer.from("/"), name]);
+const SLASH = Buffer.from("/");
+
+const joinPath = (dir: Uint8Array, name: Uint8Array): Buffer => Buffer.concat([dir, SLASH, name]);
 
 /** Whether the error means that the file was deleted or replaced after its directory was listed. */
 const isGone = ({ code = "", syscall }: NodeJS.ErrnoException): boolean =>
@@ -66,9 +68,13 @@ export function* readData(fd: number, size: number): Generator<FileChunk> {
 /**
  * Reads the extended attributes, except the SELinux label, which depends on the machine's policy.
  */
-function xattrsOf(path: Uint8Array): FileEntry["xattrs"] {
-  const names = listXattrs(path).filter((name) => name !== "security.selinux");
-  return names.map((name) => [name, getXattr(path, name) ?? new Uint8Array(0)]);
+function xattrsOf(path: Uint8Array, fd: number | undefined): FileEntry["xattrs"] {
+  // Most files have none, and this way to find out needs no lookup of the path.
+  if (fd !== undefined && libc().flistxattr(fd, null, 0n) === 0) return [];
+  const names = listXattrs(path, "latin1").filter((name) => name !== "security.selinux");
+  return names
+    .map((name) => Buffer.from(name, "latin1"))
+    .map((name) => [name, getXattr(path, name) ?? new Uint8Array(0)]);
 }
 
 /**
@@ -87,6 +93,16 @@ function specialContent(hostPath: Buffer, stats: BigIntStats): EntryContent | un
     minor: Number(minor),
   };
 }
+
+const statusOf = (path: Buffer, { mode, uid, gid, mtimeNs }: BigIntStats) =>
+  ({
+    type: "entry",
+    path,
+    mode: Number(mode & 0o7777n),
+    uid: Number(uid),
+    gid: Number(gid),
+    modified: mtimeNs,
+  }) as const;
 
 /** A regular file, which is open until its parts have been read. */
 export interface OpenFile {
@@ -108,27 +124,43 @@ export const copyContent = (reflink?: (fd: number) => boolean) =>
 
 export interface TreeOptions<Extra> {
   /** Filters paths. An excluded directory is not entered. */
-  includes?(path: string): boolean;
+  includes?: ((path: string) => boolean) | undefined;
   /** Gives the parts of a regular file. */
   readFile?(file: OpenFile): Iterable<FilePart | Extra>;
+  /** Gives the entry of a regular file that need not be opened, from its other fields. */
+  known?(
+    path: Buffer,
+    stats: BigIntStats,
+  ): Pick<FileEntry & { kind: "file" }, "xattrs" | "precopy"> | undefined;
   /** Gets the status that a file or directory has once it was read. */
   afterReading?(path: Buffer, stats: BigIntStats): void;
 }
 
 /** Deno replaces the bytes of a name that are not UTF-8, so that the file seems to be gone. */
-const isLostName = (name: Buffer, path: Buffer): boolean =>
-  isDeno && name.includes("\ufffd") && !lstatSync(path, { throwIfNoEntry: false });
+const isLostName = (path: Buffer): boolean =>
+  isDeno && path.includes("\ufffd") && !lstatSync(path, { throwIfNoEntry: false });
+
+/** A directory that is being read. */
+interface OpenDirectory {
+  fd: number;
+  handle: Buffer;
+  path: Buffer;
+  /** The names that are left, the next one last. */
+  names: Buffer[];
+}
 
 export class TreeReader<Extra = never> {
   /** The first path of each file that has several hard links. */
   readonly #firstPathByInode = new Map<string, Uint8Array>();
-  readonly #includes: (path: string) => boolean;
+  readonly #includes: TreeOptions<Extra>["includes"];
   readonly #readFile: (file: OpenFile) => Iterable<FilePart | Extra>;
+  readonly #known: TreeOptions<Extra>["known"];
   readonly #afterReading: TreeOptions<Extra>["afterReading"];
 
-  constructor({ includes, readFile, afterReading }: TreeOptions<Extra> = {}) {
-    this.#includes = includes ?? (() => true);
+  constructor({ includes, readFile, known, afterReading }: TreeOptions<Extra> = {}) {
+    this.#includes = includes;
     this.#readFile = readFile ?? copyContent();
+    this.#known = known;
     this.#afterReading = afterReading;
   }
 
@@ -137,13 +169,45 @@ export class TreeReader<Extra = never> {
    * @param path the name of its entry
    */
   *read(hostPath: Buffer, path: Buffer): Generator<FilePart | Extra> {
-    if (!this.#includes(path.toString("latin1"))) return;
+    // No recursion, because a pod can nest directories deeper than the call stack.
+    const directories: OpenDirectory[] = [];
+    try {
+      yield* this.#readEntry(hostPath, path, directories);
+      while (directories.length > 0) {
+        const parent = directories.at(-1)!;
+        const name = parent.names.pop();
+        if (name) {
+          const from = joinPath(parent.handle, name);
+          yield* this.#readEntry(from, joinPath(parent.path, name), directories);
+          continue;
+        }
+        this.#afterReading?.(parent.path, fstatSync(parent.fd, { bigint: true }));
+        closeSync(directories.pop()!.fd);
+      }
+    } finally {
+      for (const { fd } of directories) closeSync(fd);
+    }
+  }
+
+  /** @param directories receives the entry if it is one */
+  *#readEntry(
+    hostPath: Buffer,
+    path: Buffer,
+    directories: OpenDirectory[],
+  ): Generator<FilePart | Extra> {
+    const text = path.toString("latin1");
+    if (this.#includes?.(text) === false) return;
+    if (isLostName(hostPath))
+      throw new Error(`Deno cannot read ${path}, whose name is not UTF-8: use Bun for this`);
     let fd: number | undefined;
     try {
       // Follow symlinks outside volumes. The administrator created them, for
       // example to use a larger disk.
-      const followSymlinks = !isInVolume(path.toString("latin1"));
+      const followSymlinks = !isInVolume(text);
       let stats = (followSymlinks ? statSync : lstatSync)(hostPath, { bigint: true });
+      const known = stats.isFile() && stats.nlink === 1n ? this.#known?.(path, stats) : undefined;
+      if (known)
+        return yield { ...statusOf(path, stats), kind: "file", size: Number(stats.size), ...known };
       if (stats.isFile() || stats.isDirectory()) {
         fd = openSync(
           hostPath,
@@ -153,39 +217,29 @@ export class TreeReader<Extra = never> {
       }
       const content = this.#contentOf(hostPath, stats);
       if (!content) return;
-      const owner = {
-        mode: Number(stats.mode & 0o7777n),
-        uid: Number(stats.uid),
-        gid: Number(stats.gid),
-      };
       const entry: FileEntry = {
-        type: "entry",
-        path,
+        ...statusOf(path, stats),
         ...content,
-        ...owner,
-        modified: stats.mtimeNs,
-        xattrs: xattrsOf(hostPath),
+        // The final dot follows a symlink to a volume's directory.
+        xattrs: xattrsOf(
+          followSymlinks && stats.isDirectory() ? joinPath(hostPath, DOT) : hostPath,
+          fd,
+        ),
       };
       if (content.kind === "file" && stats.nlink > 1n)
         this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
       if (entry.kind === "file") yield* this.#readFile({ fd: fd!, stats, entry });
       else yield entry;
-      if (entry.kind === "directory") yield* this.#readChildren(pathOfFd(fd!, hostPath), path);
-      if (fd !== undefined) this.#afterReading?.(path, fstatSync(fd, { bigint: true }));
+      if (entry.kind === "directory") {
+        const handle = Buffer.from(pathOfFd(fd!, hostPath));
+        const names = readdirSync(handle, "buffer").sort(Buffer.compare).reverse();
+        directories.push({ fd: fd!, handle, path, names });
+        fd = undefined;
+      } else if (fd !== undefined) this.#afterReading?.(path, fstatSync(fd, { bigint: true }));
     } catch (error) {
       if (!isGone(error as NodeJS.ErrnoException)) throw error;
     } finally {
       if (fd !== undefined) closeSync(fd);
-    }
-  }
-
-  *#readChildren(dir: Buffer | string, path: Buffer): Generator<FilePart | Extra> {
-    for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
-      const [from, to] = [joinPath(dir, name), joinPath(path, name)];
-      if (!this.#includes(to.toString("latin1"))) continue;
-      if (isLostName(name, from))
-        throw new Error(`Deno cannot read ${to}, whose name is not UTF-8: use Bun for this`);
-      yield* this.read(from, to);
     }
   }
 

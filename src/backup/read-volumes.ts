@@ -1,47 +1,85 @@
-// Reads the volumes of a cluster's nodes as a power cut would leave them. All volumes of a pod are
-// of one instant.
-import { existsSync, readdirSync } from "node:fs";
+// Reads the volumes of a machine's nodes as a power cut would leave them. All volumes of a pod are
+// of one instant. One that cannot be read is reported as missing, and costs no other.
 import { basename, join } from "node:path";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { type DataDir, mayRunPods } from "../cluster/model/data-dir.ts";
-import { type NodeHome, nodeHomes, volumesDirOf } from "../cluster/model/node-layout.ts";
+import { type NodeHome, nodeHomes } from "../cluster/model/node-layout.ts";
+import type { HostPaths } from "./host-paths.ts";
+import { openStores } from "./images.ts";
 import { Pauser } from "./pause.ts";
 import { copyContent, TreeReader } from "./read-tree.ts";
-import { type FilePart, isInVolume } from "./state.ts";
+import type { FilePart, MissingVolume, SavedVolume } from "./state.ts";
 import { type CopyContext, VolumeChanged, VolumeCopy } from "./volume-copy.ts";
+import {
+  hostPathSources,
+  measured,
+  parentsOf,
+  provisionedSources,
+  type VolumeSource,
+  waitingSources,
+} from "./volume-sources.ts";
 import { WriterSearch, withRelated } from "./volume-writers.ts";
 
 /** A container that starts during a pause is paused with the others at the next attempt. */
 const ATTEMPTS = 4;
 
-export interface VolumeOptions extends Partial<Pick<CopyContext, "scratchDir" | "reflink">> {
-  /** What the user can do instead, as the end of a sentence. */
-  alternative?: string;
-}
+export type VolumePart = FilePart | SavedVolume | MissingVolume;
 
-/** Reads a node's directory and its volumes directory, and what `includes` accepts below that. */
-function readNode(
-  home: NodeHome,
-  includes: (path: string) => boolean,
-  reflink?: CopyContext["reflink"],
-): Iterable<FilePart> {
-  const node = basename(home.dir);
-  const volumes = `${node}/volumes`;
-  const reader = new TreeReader({
-    includes: (path) =>
-      path === node || path === volumes || (path.startsWith(`${volumes}/`) && includes(path)),
-    readFile: copyContent(reflink),
-  });
-  return reader.read(Buffer.from(home.dir), Buffer.from(node));
-}
+export type VolumeOptions = Partial<Pick<CopyContext, "scratchDir" | "reflink">>;
 
-const homesWithVolumes = (dir: DataDir, cluster: ClusterFile): NodeHome[] =>
-  nodeHomes(dir, cluster).filter((home) => existsSync(volumesDirOf(home)));
+/** A machine's trees of data, by node. Those without a node wait for one. */
+export type MachineSources = [home: NodeHome | undefined, sources: VolumeSource[]][];
+
+/** @param held keeps the sources readable */
+export async function findSources(
+  dir: DataDir,
+  cluster: ClusterFile,
+  hostPaths: HostPaths,
+  held: AsyncDisposableStack,
+): Promise<MachineSources> {
+  const stores = cluster.isolateNodes && hostPaths.size > 0 && (await openStores(dir, held));
+  const ofNode = (home: NodeHome): VolumeSource[] => [
+    ...provisionedSources(home),
+    ...(stores
+      ? hostPathSources(join(stores, basename(home.dir)), cluster, home.index, hostPaths)
+      : []),
+  ];
+  return [
+    ...nodeHomes(dir, cluster).map((home): MachineSources[0] => [home, ofNode(home)]),
+    [undefined, waitingSources(dir.path)],
+  ];
+}
 
 /** Reads each volume's top-level directory, without its contents. */
 export function* readVolumeNames(dir: DataDir, cluster: ClusterFile): Generator<FilePart> {
-  for (const home of homesWithVolumes(dir, cluster))
-    yield* readNode(home, (path) => !isInVolume(path));
+  const sources = nodeHomes(dir, cluster).flatMap((home) => provisionedSources(home));
+  for (const { hostPath, path } of sources) {
+    yield* parentsOf({ hostPath, path });
+    yield* new TreeReader().read(Buffer.from(hostPath), Buffer.from(path)).take(1);
+  }
+}
+
+function* giveUp({ tops, volumes }: VolumeSource, error: unknown): Generator<VolumePart> {
+  const why =
+    error instanceof VolumeChanged
+      ? `no consistent copy is possible, because a process outside its pods keeps writing to ${error.message}`
+      : (error as Error).message;
+  for (const path of tops) yield { type: "discard", path };
+  for (const { name } of volumes) yield { type: "missing", name, why };
+}
+
+/** Reads a source that nothing writes to. */
+export function* readAtRest(
+  source: VolumeSource,
+  reflink?: CopyContext["reflink"],
+): Generator<VolumePart> {
+  const { hostPath, path, selection } = source;
+  const reader = new TreeReader({ includes: selection?.includes, readFile: copyContent(reflink) });
+  try {
+    yield* measured(source, reader.read(Buffer.from(hostPath), Buffer.from(path)));
+  } catch (error) {
+    yield* giveUp(source, error);
+  }
 }
 
 /** The volumes of one node whose pods may run. */
@@ -49,65 +87,63 @@ class LiveVolumes {
   readonly #home: NodeHome;
   readonly #context: CopyContext;
   readonly #pauser: Pauser;
-  readonly #names: string[];
+  /** By the paths of their entries. */
+  readonly #sources: ReadonlyMap<string, VolumeSource>;
   readonly #search: WriterSearch;
   readonly #done = new Set<string>();
 
-  constructor(home: NodeHome, context: CopyContext, pauser: Pauser) {
+  constructor(home: NodeHome, sources: VolumeSource[], context: CopyContext, pauser: Pauser) {
     this.#home = home;
     this.#context = context;
     this.#pauser = pauser;
-    this.#names = readdirSync(volumesDirOf(home)).sort();
-    this.#search = new WriterSearch(home, volumesDirOf(home), this.#names);
+    this.#sources = new Map(sources.map((source) => [source.path, source]));
+    this.#search = new WriterSearch(home, sources);
   }
 
-  async *read(alternative: string): AsyncGenerator<FilePart> {
-    yield* readNode(this.#home, () => false);
-    for (const name of this.#names) {
+  async *read(): AsyncGenerator<VolumePart> {
+    for (const first of this.#sources.keys()) {
+      if (this.#done.has(first)) continue;
+      using held = new DisposableStack();
+      const copies = new Map<string, VolumeCopy>();
       try {
-        if (!this.#done.has(name)) yield* this.#readWithRelated(name);
+        yield* this.#captureWithRelated(first, copies, held);
+        for (const [path, copy] of copies) {
+          yield* measured(this.#sources.get(path)!, copy.changes());
+          this.#done.add(path);
+        }
       } catch (error) {
-        const why =
-          error instanceof VolumeChanged
-            ? `a process outside its pods keeps writing to ${error.message}`
-            : (error as Error).message;
-        throw new Error(
-          `no consistent copy of the volume ${name} is possible: ${why}. Stop what writes to it${alternative}`,
-          { cause: error },
-        );
+        for (const path of new Set([first, ...copies.keys()]).difference(this.#done)) {
+          yield* giveUp(this.#sources.get(path)!, error);
+          this.#done.add(path);
+        }
       }
     }
   }
 
-  async *#readWithRelated(first: string): AsyncGenerator<FilePart> {
-    using held = new DisposableStack();
-    const copies = new Map<string, VolumeCopy>();
+  /** Yields the first passes. */
+  async *#captureWithRelated(
+    first: string,
+    copies: Map<string, VolumeCopy>,
+    held: DisposableStack,
+  ): AsyncGenerator<FilePart> {
     for (let attempt = 1; ;) {
       const { volumes, writers } = withRelated([first, ...copies.keys()], this.#search.writers());
-      const earlier = [...volumes].find((name) => this.#done.has(name));
-      if (earlier) throw new Error(`its pod has started since ${earlier} was copied`);
-      const added = [...volumes].filter((name) => !copies.has(name));
-      for (const name of added) {
-        const hostPath = join(volumesDirOf(this.#home), name);
-        const path = `${basename(this.#home.dir)}/volumes/${name}`;
-        copies.set(name, held.use(new VolumeCopy(hostPath, path, this.#context)));
-        yield* copies.get(name)!.precopy();
-      }
+      const earlier = [...volumes].find((path) => this.#done.has(path));
+      if (earlier) throw new Error(`its pod has started since ${basename(earlier)} was copied`);
+      const added = [...volumes].filter((path) => !copies.has(path));
+      for (const path of added)
+        copies.set(path, held.use(new VolumeCopy(this.#sources.get(path)!, this.#context)));
+      for (const path of added) yield* copies.get(path)!.precopy();
       // Other containers may run by now.
       if (added.length > 0) continue;
       try {
         const findAll = () => this.#search.containers();
-        await this.#pauser.whilePaused(this.#home, writers, findAll, (instant) => {
+        return await this.#pauser.whilePaused(this.#home, writers, findAll, (instant) => {
           for (const copy of copies.values()) copy.capture(instant);
         });
-        break;
       } catch (error) {
         if (!(error instanceof VolumeChanged) || attempt++ === ATTEMPTS) throw error;
       }
-    }
-    for (const [name, copy] of copies) {
-      yield* copy.changes();
-      this.#done.add(name);
     }
   }
 }
@@ -116,13 +152,17 @@ class LiveVolumes {
 export async function* readVolumes(
   dir: DataDir,
   cluster: ClusterFile,
-  { scratchDir, reflink, alternative = "" }: VolumeOptions = {},
-): AsyncGenerator<FilePart> {
+  all: MachineSources,
+  { scratchDir, reflink }: VolumeOptions = {},
+): AsyncGenerator<VolumePart> {
   await using pauser = new Pauser(nodeHomes(dir, cluster));
   let lastId = 0;
-  for (const home of homesWithVolumes(dir, cluster)) {
+  for (const [home, sources] of all) {
+    if (!home || !mayRunPods(cluster)) {
+      for (const source of sources) yield* readAtRest(source, reflink);
+      continue;
+    }
     const context = { scratchDir: scratchDir ?? home.dir, reflink, nextId: () => ++lastId };
-    if (mayRunPods(cluster)) yield* new LiveVolumes(home, context, pauser).read(alternative);
-    else yield* readNode(home, () => true, reflink);
+    yield* new LiveVolumes(home, sources, context, pauser).read();
   }
 }

@@ -27,7 +27,7 @@ import { REVISION_BUMP } from "../store/backup/create.ts";
 import { clusterFileForCopy, ownProvisioners } from "./adapt.ts";
 import { notePoliciesWithApiPort } from "./api-port.ts";
 import { editEncrypted } from "./encryption.ts";
-import { markingMissingData } from "./missing.ts";
+import { markingMissingData, relocatingVolumes } from "./missing.ts";
 import { jsonOf } from "./renumber.ts";
 import { sameMachineSettings } from "./same-machine.ts";
 import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
@@ -134,7 +134,7 @@ export async function restoredObjects(
   all: readonly StoredObject[],
   cluster: ClusterFile,
   dir: DataDir,
-  { note, emptyVolumes }: { note: Note; emptyVolumes?: boolean },
+  { note, emptyVolumes, hasOriginal }: { note: Note; emptyVolumes?: boolean; hasOriginal: boolean },
 ): Promise<StoredObject[]> {
   const prefix = storePrefixOf(cluster);
   const provisioners = await ownProvisioners(cluster);
@@ -166,14 +166,10 @@ export async function restoredObjects(
     .filter((object, i) => object !== kept[i])
     .map((object) => relativeKeyOf(object, prefix));
   noteChanges(changed, otherControlPlanes(all, prefix), note);
-  if (emptyVolumes) return objects;
-  return await editAll(
-    objects,
-    cluster,
-    dir.path,
-    refersToStorage,
-    markingMissingData(dir, cluster),
-  );
+  const relocate = relocatingVolumes(dir, cluster, hasOriginal);
+  const mark = emptyVolumes ? undefined : markingMissingData(dir, cluster);
+  const edit = (object: StoredObject) => relocate(mark?.(object) ?? object);
+  return await editAll(objects, cluster, dir.path, refersToStorage, edit);
 }
 
 /** Keeps a restored cluster from the data and the ports of its original on this machine. */

@@ -7,11 +7,13 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type Clock, realClock } from "../platform/time/clock.ts";
 import { encodeArchive } from "./archive.ts";
-import { nextBackupName, s3Location, writeNamedBackup } from "./location.ts";
+import { nextBackupName, s3Location } from "./location.ts";
+import { writeNamedBackup } from "./named-file.ts";
 import { pruneBackups } from "./prune.ts";
 import { Bucket } from "./s3/bucket.ts";
 import { errorReply, type Handler, MockS3, type Reply } from "./s3/testing.ts";
 import type { BackupPart } from "./state.ts";
+import { newBackup } from "./testing.ts";
 
 const s3 = await MockS3.start();
 afterAll(() => s3[Symbol.asyncDispose]());
@@ -107,7 +109,7 @@ const scenarios: Record<string, Scenario> = {
   "a backup over another object": {
     objects: { notes },
     async run() {
-      await writeNamedBackup(location, "notes", stream(small), ignore);
+      await writeNamedBackup(location, "notes", newBackup(stream(small)), ignore);
       ensure(stored("notes")?.equals(small), "the backup is not stored");
     },
     check: () => expect([...s3.objects.values()].map(({ bytes }) => bytes)).toContainEqual(notes),
@@ -269,11 +271,11 @@ test("credentials for writing alone add backups, and replace no object", async (
     /^(Get|List|Head)/.test(operation) ? errorReply(403, "AccessDenied") : serve(),
   );
   await location.write(await nextBackupName(location, cluster), stream(small));
-  await writeNamedBackup(location, "new", stream(small), ignore);
+  await writeNamedBackup(location, "new", newBackup(stream(small)), ignore);
   for (const content of [small, large])
-    await expect(writeNamedBackup(location, "notes", stream(content), ignore)).rejects.toThrow(
-      "notes exists and cannot be read",
-    );
+    await expect(
+      writeNamedBackup(location, "notes", newBackup(stream(content)), ignore),
+    ).rejects.toThrow("notes exists and cannot be read");
   expect([s3.objects.size, stored("notes")]).toEqual([3, notes]);
 });
 

@@ -15,7 +15,7 @@ const LENGTH_BYTES = 4;
 const cbor = new Encoder({ useRecords: false, tagUint8Array: false, variableMapSize: true });
 
 /** Creates a file without a name, so that its content goes with the process, however that ends. */
-export function openUnnamed(dir: string): number {
+function openUnnamed(dir: string): number {
   const path = join(dir, `.kubun-backup-${randomUUID()}`);
   const file = openSync(path, "wx+", 0o600);
   unlinkSync(path);

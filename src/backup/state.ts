@@ -1,7 +1,7 @@
 // A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of
 // it, and archive.ts turns it into a file and back.
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
-import { isIncludedIn, NODE_DIR } from "../cluster/model/layout.ts";
+import { isIncludedIn, NODE_DIR, RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
 import type { ObjectBatch } from "../cluster/model/stored-object.ts";
 
 export interface Inventory {
@@ -28,7 +28,10 @@ export interface BackupHeader {
   hasImages?: boolean;
   /** The names of the local images, whether or not they are included. Absent if they are unknown. */
   localImages?: string[] | undefined;
-  /** By name. `lost` are the absent ones that belong in the data directory. */
+  /**
+   * By name, as expected before they are read. `lost` are the absent ones that belong in the data
+   * directory.
+   */
   volumes?: (Inventory & { lost: string[] }) | undefined;
   /** By ID and by normalized name. */
   images?: Inventory | undefined;
@@ -52,7 +55,7 @@ export type FileEntry = EntryContent & {
   gid: number;
   /** Nanoseconds since the epoch. */
   modified: bigint;
-  xattrs: [name: string, value: Uint8Array][];
+  xattrs: [name: string | Uint8Array, value: Uint8Array][];
 };
 
 /**
@@ -63,6 +66,8 @@ export interface Precopy {
   type: "precopy";
   id: number;
   size: number;
+  /** The path of its volume's entry. Absent before format 5. */
+  volume?: string;
 }
 
 /** A chunk of the preceding file. In a new file, ranges without a chunk are holes. */
@@ -72,13 +77,81 @@ export interface FileChunk {
   bytes: Uint8Array;
 }
 
-export type FilePart = FileEntry | Precopy | FileChunk;
+/** Takes back the entries at a path and below it. */
+export interface Discard {
+  type: "discard";
+  path: string;
+}
 
-export type BackupPart = BackupHeader | ObjectBatch | FilePart;
+export type FilePart = FileEntry | Precopy | FileChunk | Discard;
 
-export const isIncludedInBackup = (path: string): boolean => isIncludedIn("backup", path);
+/** Follows the last part of a volume that was read completely. */
+export interface SavedVolume {
+  type: "volume";
+  /** That of its PersistentVolume, or NODE:PATH for a hostPath of an isolated node. */
+  name: string;
+  /** About the bytes of its files. Zero only if it is empty. */
+  size: number;
+  /** Differs after the volume's directory was replaced, or a disk was mounted or unmounted there. */
+  mark?: string | undefined;
+}
 
-const volumeDirectory = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
+/** A volume that belongs in the backup, and could not be read. */
+export interface MissingVolume {
+  type: "missing";
+  name: string;
+  why: string;
+}
+
+/** Follows the images of another machine, which the header does not list. */
+export interface SavedImages {
+  type: "images";
+  /** One name of each. */
+  names: string[];
+  /** All their IDs and names. */
+  references: string[];
+}
+
+/** What is known only once the data was read. The file's index repeats these parts. */
+export type IndexPart = SavedVolume | MissingVolume | SavedImages;
+
+export type BackupPart = BackupHeader | ObjectBatch | FilePart | IndexPart;
+
+export const isIndexPart = (part: BackupPart): part is IndexPart =>
+  part.type === "volume" || part.type === "missing" || part.type === "images";
+
+export const isFilePart = (part: BackupPart): part is FilePart =>
+  part.type !== "header" && part.type !== "objects" && !isIndexPart(part);
+
+/** An entry that no file on the disk stands behind. Only its owner has access. */
+export const entryOf = (path: string, content: EntryContent): FileEntry => ({
+  type: "entry",
+  path: Buffer.from(path),
+  ...content,
+  mode: content.kind === "directory" ? 0o700 : 0o600,
+  uid: 0,
+  gid: 0,
+  modified: 0n,
+  xattrs: [],
+});
+
+/** A path as text with one character for each byte. */
+export const latin1 = (bytes: Uint8Array): string =>
+  (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString("latin1");
+
+const VOLUME = `(?:${NODE_DIR}/volumes|${RESTORED_VOLUMES_DIR})/([^/]+)`;
+const inVolume = new RegExp(`^(?:${VOLUME}|${NODE_DIR}/(?:root|overlays))/`);
+const volumeDirectory = new RegExp(`^${VOLUME}$`);
+
+/**
+ * Whether the path is inside a volume or an isolated node's files, where a pod may have written it.
+ * Such files keep their owner, and their links are not followed.
+ */
+export const isInVolume = (path: string): boolean => inVolume.test(path);
+
+/** The name of the directory of the PersistentVolume that is at this path or has it. */
+export const volumeDirectoryAt = (path: string): string | undefined =>
+  inVolume.exec(`${path}/`)?.[1];
 
 /** The name of the volume's directory, if the part is the entry of one. */
 export const volumeDirectoryOf = (part: BackupPart): string | undefined =>
@@ -86,10 +159,5 @@ export const volumeDirectoryOf = (part: BackupPart): string | undefined =>
     ? volumeDirectory.exec(Buffer.from(part.path).toString())?.[1]
     : undefined;
 
-const inVolume = new RegExp(`^${NODE_DIR}/volumes/[^/]+/`);
-
-/**
- * Whether the path is inside a volume, where a pod may have written it. Such files keep their owner,
- * and their links are not followed.
- */
-export const isInVolume = (path: string): boolean => inVolume.test(path);
+export const isIncludedInBackup = (path: string): boolean =>
+  isInVolume(path) || isIncludedIn("backup", path);

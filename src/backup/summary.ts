@@ -4,7 +4,14 @@ import { SIMULATED_VOLUMES_DIR } from "../api/rules/local-volumes.ts";
 import { volumeNameOf } from "../cluster/model/node-layout.ts";
 import { relativeKeyOf, type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import { plural } from "../platform/plural.ts";
-import { type BackupPart, volumeDirectoryOf } from "./state.ts";
+import { type Contents, contentsOf } from "./contents.ts";
+import {
+  type BackupHeader,
+  type BackupPart,
+  type IndexPart,
+  isIndexPart,
+  volumeDirectoryOf,
+} from "./state.ts";
 
 export const abbreviateList = (names: readonly string[]): string =>
   `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
@@ -13,66 +20,43 @@ export const abbreviateList = (names: readonly string[]): string =>
 const isSimulatedVolume = ({ value }: StoredObject, name: string): boolean =>
   Buffer.from(value).includes(SIMULATED_VOLUMES_DIR + name);
 
+/** Its methods describe the parts that `count` has passed on. */
 export class Summary {
+  #header!: BackupHeader;
+  readonly #index: IndexPart[] = [];
   #objects = 0;
-  #hasVolumes = false;
-  /** Undefined if the images are left out, or are not the cluster's. */
-  #images: number | undefined;
-  /** Names of the real PersistentVolumes, and of those with a directory in the data directory. */
+  /** The names of the real PersistentVolumes. */
   readonly #volumes: string[] = [];
-  #hasIsolatedNodes = false;
-  #lost: readonly string[] = [];
+  /** The names of those that have a directory in the backup. */
   readonly #local = new Set<string>();
 
   /** Counts the parts while passing them on. */
   async *count(parts: AsyncIterable<BackupPart>): AsyncGenerator<BackupPart> {
-    let volumePrefix = "";
     for await (const part of parts) {
-      if (part.type === "header") {
-        this.#hasVolumes = part.hasVolumes;
-        this.#lost = part.volumes?.lost ?? [];
-        this.#images = part.hasImages ? part.localImages?.length : undefined;
-        this.#hasIsolatedNodes = part.cluster.isolateNodes === true;
-        volumePrefix = `${storePrefixOf(part.cluster)}persistentvolumes/`;
-      }
+      if (part.type === "header") this.#header = part;
+      else if (part.type === "objects") this.#countObjects(part.objects);
+      else if (isIndexPart(part)) this.#index.push(part);
       const directory = volumeDirectoryOf(part);
       if (directory) this.#local.add(volumeNameOf(directory));
-      if (part.type === "objects") {
-        this.#objects += part.objects.length;
-        for (const object of part.objects) {
-          if (!Buffer.from(object.key).toString().startsWith(volumePrefix)) continue;
-          const name = relativeKeyOf(object, volumePrefix);
-          if (!isSimulatedVolume(object, name)) this.#volumes.push(name);
-        }
-      }
       yield part;
     }
   }
 
+  get contents(): Contents {
+    return contentsOf({ header: this.#header, index: this.#index });
+  }
+
   describe(): string {
+    const { hasImages, hasVolumes, localImages = [] } = this.#header;
+    const far = this.#index.flatMap((part) => (part.type === "images" ? part.names : []));
+    const images = hasImages ? localImages.length + far.length : 0;
     const counts = [
       plural(this.#objects, "object"),
-      ...(this.#images ? [plural(this.#images, "image")] : []),
+      ...(images > 0 ? [plural(images, "image")] : []),
     ].join(", ");
-    return this.#hasVolumes ? `${counts} and ${plural(this.#local.size, "volume")}` : counts;
-  }
-
-  #externalVolumes(): string[] {
-    const names = this.#volumes.filter(
-      (name) => !this.#local.has(name) && !this.#lost.includes(name),
-    );
-    const where = this.#hasIsolatedNodes
-      ? "it is outside the provisioner's default directory. Unless it is in a mount of the machine, 'down --purge' deletes it"
-      : "it is outside this data directory, such as on a joined machine or with a CSI driver, or has been lost";
-    return names.length > 0
-      ? [
-          `The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${names.join(", ")}.`,
-        ]
-      : [];
-  }
-
-  get #omitted(): string[] {
-    return this.#hasVolumes ? [] : [...this.#local];
+    const { volumes, missing } = this.contents;
+    const saved = this.#local.union(volumes!).difference(missing);
+    return hasVolumes ? `${counts} and ${plural(saved.size, "volume")}` : counts;
   }
 
   backupNotes(): string[] {
@@ -80,12 +64,12 @@ export class Summary {
     return [...(this.#omitted.length > 0 ? [omitted] : []), ...this.#externalVolumes()];
   }
 
-  /** @throws Error if the data of a volume that belongs in the backup was not found */
-  checkNothingLost(): void {
-    if (this.#lost.length > 0)
-      throw new Error(
-        `the backup lacks ${plural(this.#lost.length, "volume")} whose data is missing from this machine: ${this.#lost.join(", ")}. Put the data back where 'kubun status' says, restore an earlier backup, or delete the PersistentVolumeClaim`,
-      );
+  /** Says which volumes belong in the backup and are not, and why. Undefined if it is complete. */
+  describeMissing(): string | undefined {
+    const { missing } = this.contents;
+    const byReason = Map.groupBy(missing.keys(), (name) => missing.get(name)!);
+    const lists = Array.from(byReason, ([why, names]) => `${names.join(", ")} (${why})`);
+    return missing.size > 0 ? `${plural(missing.size, "volume")}: ${lists.join("; ")}` : undefined;
   }
 
   /** @param areEmpty whether the volumes that were left out start empty */
@@ -94,11 +78,38 @@ export class Summary {
       ? "they are empty"
       : "their pods wait until you provide it, as 'kubun status' explains, or restore with --empty-volumes";
     const omitted = `The backup lacks the data of these volumes, so ${outcome}: ${this.#omitted.join(", ")}.`;
-    const lost = `The data of these volumes was already missing when the backup was taken: ${this.#lost.join(", ")}.`;
+    const missing = this.describeMissing();
     return [
-      ...(this.#lost.length > 0 ? [lost] : []),
+      ...(missing ? [`warning: the backup is incomplete. It lacks ${missing}.`] : []),
       ...(this.#omitted.length > 0 ? [omitted] : []),
       ...this.#externalVolumes(),
     ];
+  }
+
+  #countObjects(objects: readonly StoredObject[]): void {
+    this.#objects += objects.length;
+    const prefix = `${storePrefixOf(this.#header.cluster)}persistentvolumes/`;
+    for (const object of objects) {
+      if (!Buffer.from(object.key).toString().startsWith(prefix)) continue;
+      const name = relativeKeyOf(object, prefix);
+      if (!isSimulatedVolume(object, name)) this.#volumes.push(name);
+    }
+  }
+
+  #externalVolumes(): string[] {
+    const known = this.#local
+      .union(this.contents.missing)
+      .union(new Set(this.#header.volumes?.held));
+    const names = this.#volumes.filter((name) => !known.has(name));
+    const where = "outside this data directory, such as in a hostPath or with a CSI driver";
+    return names.length > 0
+      ? [
+          `The data of ${plural(names.length, "volume")} is not in the backup, because it is ${where}: ${names.join(", ")}.`,
+        ]
+      : [];
+  }
+
+  get #omitted(): string[] {
+    return this.#header.hasVolumes ? [] : [...this.#local];
   }
 }

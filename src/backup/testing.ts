@@ -8,7 +8,9 @@ import { DataDir } from "../cluster/model/data-dir.ts";
 import type { StoredObject } from "../cluster/model/stored-object.ts";
 import { Store } from "../store/mod.ts";
 import { decodeArchive, encodeArchive } from "./archive.ts";
-import { readState } from "./read-state.ts";
+import { contentsOf } from "./contents.ts";
+import type { NewBackup } from "./named-file.ts";
+import { headerOf, readState } from "./read-state.ts";
 import { writeState } from "./write-state.ts";
 
 const dirs: string[] = [];
@@ -113,6 +115,13 @@ export const backUp = async (dir: DataDir, volumes = true): Promise<Buffer> =>
   Buffer.concat(
     await Array.fromAsync(encodeArchive(readState(dir, settings, { volumes, images: true, note }))),
   );
+
+/** For tests that give `writeNamedBackup` ready bytes. */
+export const newBackup = (content: AsyncIterable<Uint8Array>): NewBackup => ({
+  clusterId: settings.id,
+  content,
+  contents: () => contentsOf({ header: headerOf(settings, false), index: [] }),
+});
 
 export async function restore(
   file: Uint8Array,

@@ -30,7 +30,10 @@ function newVolume(): string {
 
 function copyOf(volume: string): VolumeCopy {
   let id = 0;
-  return new VolumeCopy(volume, VOLUME, { scratchDir: temporary(), nextId: () => ++id });
+  return new VolumeCopy(
+    { hostPath: volume, path: VOLUME },
+    { scratchDir: temporary(), nextId: () => ++id },
+  );
 }
 
 /** Copies the parts' data, whose buffer is reused. */
@@ -46,7 +49,7 @@ function restored(parts: Iterable<FilePart>): string {
     Buffer.from("node"),
   );
   for (const part of [...parents.take(2), ...parts]) writer.add(part);
-  writer.finish();
+  void writer.finish();
   return join(root, VOLUME);
 }
 

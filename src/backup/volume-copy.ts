@@ -1,12 +1,15 @@
 // Copies one volume in two passes. The first streams its files while pods write to them. The second
 // runs while they are paused, and holds back only what has changed.
-import { type BigIntStats, closeSync, statfsSync } from "node:fs";
-import { libc } from "../platform/ffi.ts";
+import { type BigIntStats, closeSync, constants, openSync, statfsSync } from "node:fs";
+import { dirname } from "node:path";
+import { libc, ptr } from "../platform/ffi.ts";
 import { pathOfFd } from "../platform/files.ts";
-import { type ChunkDigests, readChanges, readWithDigests } from "./blocks.ts";
+import { realPath } from "../platform/real-path.ts";
+import { type ChunkDigests, readChanges, readDense, readWithDigests } from "./blocks.ts";
 import { CHUNK_SIZE, type OpenFile, TreeReader } from "./read-tree.ts";
-import { openUnnamed, Spool } from "./spool.ts";
+import { Spool } from "./spool.ts";
 import type { FileChunk, FileEntry, FilePart } from "./state.ts";
+import type { VolumeSource } from "./volume-sources.ts";
 import { reflink } from "./write-tree.ts";
 
 /**
@@ -14,12 +17,19 @@ import { reflink } from "./write-tree.ts";
  * written after its writeback. Others, such as tmpfs, do not.
  */
 const timesMappedWrites = new Set([0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010]);
+const OVERLAYFS = 0x794c_7630;
+const FS_IOC_FIEMAP = 0xc020_660bn;
+/** A struct fiemap with FIEMAP_FLAG_SYNC, for the first byte and without room for extents. */
+const syncRequest = new BigUint64Array([0n, 1n, 1n, 0n]);
 /** Milliseconds. A file that changed this recently may change again and keep its timestamp. */
 const TIMESTAMP_GRANULARITY = 2000;
 /** WAIT_BEFORE, WRITE and WAIT_AFTER of sync_file_range(2). */
 const WRITE_BACK_ALL = 7;
 /** A smaller file is compared faster than it is cloned. */
 const MIN_REFLINK_SIZE = 2 ** 20;
+const MIN_COMPARED_SIZE = 2 ** 17;
+/** O_TMPFILE: the file has no name, and its directory does not change. */
+const UNNAMED = 0o20_000_000 | constants.O_DIRECTORY | constants.O_RDWR;
 /** Each takes a file descriptor. */
 const MAX_REFLINKS = 512;
 
@@ -29,7 +39,8 @@ interface Copied {
   id: number;
   /** Set if any later write changes the file's `stampOf`. */
   stamp: string | undefined;
-  /** Positions in the spool of digests. Undefined if the file was cloned rather than read. */
+  xattrs: FileEntry["xattrs"];
+  /** Positions in the spool of digests. Undefined if the file was cloned, or is copied anew. */
   digests: [from: number, to: number] | undefined;
 }
 
@@ -42,7 +53,7 @@ interface Cloned {
 }
 
 export interface CopyContext {
-  /** For temporary files. Only the volumes' own file system can hold clones of their files. */
+  /** For temporary files. */
   scratchDir: string;
   /** Clones a file into the one that the last part began, and returns whether that has worked. */
   reflink?: ((fd: number) => boolean) | undefined;
@@ -71,22 +82,39 @@ function comparePaths(a: Uint8Array, b: Uint8Array): number {
   return rank(a[at]) - rank(b[at]);
 }
 
+function cloneIn(dir: string, source: number): number | undefined {
+  try {
+    const clone = openSync(dir, UNNAMED, 0o600);
+    if (reflink(source, clone)) return clone;
+    closeSync(clone);
+  } catch (error) {
+    // A full or read-only disk may still be backed up.
+    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+  }
+  return undefined;
+}
+
 /** The data of each part that it yields is valid only until the next is asked for. */
 export class VolumeCopy implements Disposable {
   readonly #hostPath: Buffer;
   readonly #path: Buffer;
+  readonly #selection: VolumeSource["selection"];
   readonly #context: CopyContext;
   readonly #copied: Spool<Copied>;
   readonly #digests: Spool<ChunkDigests>;
   #changes: Spool<FilePart | Cloned> | undefined;
   readonly #clones: number[] = [];
   readonly #buffer = Buffer.allocUnsafe(CHUNK_SIZE);
-  #hasReflinks = true;
-  /** Whether the timestamps of a device show every write. */
-  readonly #isTrusted = new Map<bigint, boolean>();
+  /** By device, a directory that takes clones of its files. Undefined if there is none. */
+  readonly #cloneDirs = new Map<bigint, string | undefined>();
+  /** By device, its type of file system. */
+  readonly #types = new Map<bigint, number>();
 
-  /** @param path the name of the volume's entry */
-  constructor(hostPath: string, path: string, context: CopyContext) {
+  constructor(
+    { hostPath, path, selection }: Pick<VolumeSource, "hostPath" | "path" | "selection">,
+    context: CopyContext,
+  ) {
+    this.#selection = selection;
     this.#hostPath = Buffer.from(hostPath);
     this.#path = Buffer.from(path);
     this.#context = context;
@@ -96,7 +124,10 @@ export class VolumeCopy implements Disposable {
 
   /** The first pass. */
   *precopy(): Generator<FilePart> {
-    const reader = new TreeReader({ readFile: (file) => this.#precopyFile(file) });
+    const reader = new TreeReader({
+      includes: this.#selection?.includes,
+      readFile: (file) => this.#precopyFile(file),
+    });
     for (const part of reader.read(this.#hostPath, this.#path))
       if (part.type !== "entry") yield part;
   }
@@ -116,9 +147,17 @@ export class VolumeCopy implements Disposable {
       return next && comparePaths(next.path, path) === 0 ? next : undefined;
     };
     const reader = new TreeReader<Cloned>({
+      includes: this.#selection?.includes,
       readFile: (file) => this.#captureFile(file, copiedAt(file.entry.path), checkDeadline),
-      afterReading(path, { ctimeMs }) {
+      known(path, stats) {
         checkDeadline();
+        const copied = copiedAt(path);
+        const isUnchanged = copied?.stamp === stampOf(stats);
+        return isUnchanged ? { precopy: copied.id, xattrs: copied.xattrs } : undefined;
+      },
+      afterReading: (path, { ctimeMs }) => {
+        checkDeadline();
+        if (this.#selection?.isData(path.toString("latin1")) === false) return;
         // A later time than now is from before the clock was set back.
         if (ctimeMs > time && ctimeMs <= Date.now()) throw new VolumeChanged(path.toString());
       },
@@ -148,26 +187,32 @@ export class VolumeCopy implements Disposable {
   *#precopyFile({ fd, stats, entry }: OpenFile): Generator<FilePart> {
     const id = this.#context.nextId();
     const stamp = this.#watchForWrites(fd, stats) ? stampOf(stats) : undefined;
-    yield { type: "precopy", id, size: entry.size };
+    yield { type: "precopy", id, size: entry.size, volume: this.#path.toString() };
     let digests: Copied["digests"];
-    if (!this.#context.reflink?.(fd)) {
+    const isCloned = this.#context.reflink?.(fd) ?? false;
+    // A small file at rest rarely changes, and is then copied anew as fast as it is compared.
+    if (!isCloned && stamp && entry.size < MIN_COMPARED_SIZE)
+      yield* readDense(fd, stats, this.#buffer);
+    else if (!isCloned) {
       const from = this.#digests.end;
       yield* readWithDigests(fd, entry.size, this.#buffer, (chunk) => this.#digests.add(chunk));
       digests = [from, this.#digests.end];
     }
-    this.#copied.add({ path: entry.path, id, stamp, digests });
+    this.#copied.add({ path: entry.path, id, stamp, xattrs: entry.xattrs, digests });
   }
 
   /** Returns whether every write from now on will change the file's timestamps. */
   #watchForWrites(fd: number, { dev, ctimeMs }: BigIntStats): boolean {
-    if (!this.#isTrusted.has(dev)) {
-      const { type } = statfsSync(pathOfFd(fd, this.#hostPath));
-      this.#isTrusted.set(dev, timesMappedWrites.has(type >>> 0));
-    }
-    if (!this.#isTrusted.get(dev) || Date.now() - Number(ctimeMs) < TIMESTAMP_GRANULARITY)
-      return false;
+    if (Date.now() - Number(ctimeMs) < TIMESTAMP_GRANULARITY) return false;
+    const type = this.#types.getOrInsertComputed(
+      dev,
+      () => statfsSync(pathOfFd(fd, this.#hostPath)).type >>> 0,
+    );
     // A write to a mapped page that is already dirty leaves no trace. Writeback protects it again.
-    return libc().sync_file_range(fd, 0n, 0n, WRITE_BACK_ALL) === 0;
+    if (timesMappedWrites.has(type))
+      return libc().sync_file_range(fd, 0n, 0n, WRITE_BACK_ALL) === 0;
+    // An overlay passes only this request on to the real file, and tmpfs below it refuses.
+    return type === OVERLAYFS && libc().ioctl(fd, FS_IOC_FIEMAP, ptr(syncRequest)) === 0;
   }
 
   *#captureFile(
@@ -180,7 +225,7 @@ export class VolumeCopy implements Disposable {
     const isUnchanged = copied?.stamp === stampOf(stats);
     yield isUnchanged || digests ? { ...entry, precopy: copied!.id } : entry;
     if (isUnchanged) return;
-    const clone = size >= MIN_REFLINK_SIZE ? this.#clone(fd) : undefined;
+    const clone = size >= MIN_REFLINK_SIZE ? this.#clone(fd, stats.dev) : undefined;
     if (clone !== undefined) yield { type: "cloned", fd: clone, size, digests };
     else yield* this.#changesOf({ fd, size, digests }, checkDeadline);
   }
@@ -192,17 +237,22 @@ export class VolumeCopy implements Disposable {
     return readChanges(fd, size, this.#buffer, this.#digests.read(...digests), onChunk);
   }
 
-  /** Returns a copy-on-write clone of a file, if the file system can make one. */
-  #clone(source: number): number | undefined {
-    if (!this.#hasReflinks || this.#clones.length >= MAX_REFLINKS) return undefined;
-    try {
-      this.#clones.push(openUnnamed(this.#context.scratchDir));
-      this.#hasReflinks = reflink(source, this.#clones.at(-1)!);
-    } catch (error) {
-      // A full or read-only disk may still be backed up.
-      if ((error as NodeJS.ErrnoException).code === undefined) throw error;
-      this.#hasReflinks = false;
+  /** Returns a copy-on-write clone of a file, if its file system can make one. */
+  #clone(source: number, device: bigint): number | undefined {
+    if (this.#clones.length >= MAX_REFLINKS) return undefined;
+    const volume = realPath(this.#hostPath.toString());
+    // A clone must be on its original's file system. In the volume itself, it counts for the quota.
+    const dirs = this.#cloneDirs.has(device)
+      ? [this.#cloneDirs.get(device) ?? []].flat()
+      : [this.#context.scratchDir, dirname(volume), volume];
+    for (const dir of dirs) {
+      const clone = cloneIn(dir, source);
+      if (clone === undefined) continue;
+      this.#cloneDirs.set(device, dir);
+      this.#clones.push(clone);
+      return clone;
     }
-    return this.#hasReflinks ? this.#clones.at(-1) : undefined;
+    this.#cloneDirs.set(device, undefined);
+    return undefined;
   }
 }

@@ -11,9 +11,10 @@ import { mountOf, mountTable } from "../platform/linux/mount-table.ts";
 import { procFile } from "../platform/process-table.ts";
 import { realPath } from "../platform/real-path.ts";
 import * as layout from "../runtime/model/layout.ts";
+import type { VolumeSource } from "./volume-sources.ts";
 
 export interface Writer extends FoundContainer {
-  /** The names of the volumes that it has mounted for writing, also in part. */
+  /** The paths of the sources that it has mounted for writing, also in part. */
   volumes: string[];
 }
 
@@ -24,18 +25,19 @@ const hasStarted = ({ pids }: FoundContainer): boolean =>
 export class WriterSearch {
   readonly #home: NodeHome;
   /** Each volume as the mounts of containers show it: by its device and its path on that. */
-  readonly #sources: { name: string; deviceNumber: string; root: string }[];
+  readonly #sources: { name: string; deviceNumber: string; root: string; hasOverlays: boolean }[];
 
-  constructor(home: NodeHome, volumesDir: string, names: readonly string[]) {
+  constructor(home: NodeHome, sources: readonly VolumeSource[]) {
     this.#home = home;
     const mounts = mountTable();
-    this.#sources = names.map((name) => {
-      const path = realPath(join(volumesDir, name));
+    this.#sources = sources.map(({ hostPath, path: name, selection }) => {
+      const path = realPath(selection ? join(home.runtimeDir, "root") : hostPath);
       const { deviceNumber, root, mountPoint } = mountOf(path, mounts)!;
       return {
         name,
         deviceNumber,
         root: join(root, path.slice(mountPoint.length)).replace(/(.)\/$/, "$1"),
+        hasOverlays: selection !== undefined,
       };
     });
   }
@@ -58,9 +60,15 @@ export class WriterSearch {
   #volumesOf({ pids }: FoundContainer): string[] {
     const ofProcess = pids.values().map((pid) => mountsOf(pid, "rw"));
     const mounts = ofProcess.find(({ length }) => length > 0) ?? [];
-    const isMounted = ({ deviceNumber, root }: { deviceNumber: string; root: string }): boolean =>
-      mounts.some((mount) => mount.deviceNumber === deviceNumber && isWithin(mount.root, root));
-    return this.#sources.filter(isMounted).map(({ name }) => name);
+    // An isolated node's system directories are overlays, which only its own namespace mounts.
+    const hasOverlay = mounts.some((mount) => mount.type === "overlay" && mount.mountPoint !== "/");
+    return this.#sources
+      .filter(
+        ({ deviceNumber, root, hasOverlays }) =>
+          (hasOverlays && hasOverlay) ||
+          mounts.some((mount) => mount.deviceNumber === deviceNumber && isWithin(mount.root, root)),
+      )
+      .map(({ name }) => name);
   }
 }
 

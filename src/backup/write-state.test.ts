@@ -130,7 +130,9 @@ describe("a restore", () => {
 
   test("names the extended attributes that it could not set", async () => {
     await restore([header, batch, { ...entry("pki"), xattrs: [["unknown.a", bytes("1")]] }]);
-    expect(notes).toEqual(["These extended attributes could not be set here: unknown.a."]);
+    expect(notes).toEqual([
+      expect.stringContaining('the extended attribute "unknown.a" of "pki".'),
+    ]);
   });
 
   test.each<[string, BackupPart]>([

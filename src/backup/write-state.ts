@@ -1,6 +1,6 @@
 // Creates a stopped cluster in an empty directory, from the stream of parts that state.ts defines.
 
-import { closeSync, existsSync, mkdirSync, openSync, rmdirSync } from "node:fs";
+import { existsSync, mkdirSync, rmdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { replicaDir } from "../cluster/control-plane/high-availability.ts";
@@ -18,13 +18,12 @@ import { makeDirectories } from "../cluster/model/owner.ts";
 import { type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import { stateOfObjects } from "../cluster/processes/store-pages.ts";
 import { migrateRecord } from "../migrations/cluster/mod.ts";
-import { checkSyscall, libc } from "../platform/ffi.ts";
 import { removeDefaultAcl } from "../platform/linux/acl.ts";
 import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { isLinux } from "../platform/system.ts";
 import { createStore, singleMemberCluster } from "../store/backup/create.ts";
 import { cidrsForCopy, hostCidrForCopy } from "./adapt.ts";
-import { imagesInUse, recordImages } from "./missing.ts";
+import { imagesInUse, noteWaitingVolumes, recordImages } from "./missing.ts";
 import { type CidrChange, RenumberError, renumber, swapPodCidrs } from "./renumber.ts";
 import {
   besideOriginal,
@@ -33,8 +32,8 @@ import {
   restoredObjects,
   restoredRevision,
 } from "./restored.ts";
-import { type BackupHeader, type BackupPart, volumeDirectoryOf } from "./state.ts";
-import { TreeWriter } from "./write-tree.ts";
+import { type BackupHeader, type BackupPart, isIndexPart, volumeDirectoryOf } from "./state.ts";
+import { syncFileSystem, TreeWriter } from "./write-tree.ts";
 
 export interface WriteOptions {
   name?: string | undefined;
@@ -157,12 +156,6 @@ export async function purgeUnfinished(dir: DataDir): Promise<boolean> {
   return true;
 }
 
-function syncFileSystem(path: string): void {
-  const fd = openSync(path, "r");
-  using _ = { [Symbol.dispose]: () => closeSync(fd) };
-  checkSyscall(libc().syncfs(fd), `syncfs ${path}`);
-}
-
 /**
  * Creates a cluster in `dir`, whose lock the command has. A failure leaves the directory as it was.
  * If the process is killed, the next attempt removes the leftovers.
@@ -210,22 +203,20 @@ async function unpack(
     } else if (part.type === "header") {
       header = { ...part, cluster: migrateRecord(part.cluster) };
       options.checkHeader?.(header);
-    } else if (header?.hasVolumes || options.emptyVolumes || !volumeDirectoryOf(part))
-      tree.add(part);
+    } else if (isIndexPart(part)) continue;
+    else if (header?.hasVolumes || options.emptyVolumes || !volumeDirectoryOf(part)) tree.add(part);
   }
-  tree.finish();
+  await tree.finish();
   if (!header || all.length === 0) throw new Error("the backup has no Kubernetes objects");
-  if (tree.lostXattrs.size > 0)
-    options.note(
-      `These extended attributes could not be set here: ${[...tree.lostXattrs].join(", ")}.`,
-    );
+  for (const line of tree.losses.notes()) options.note(line);
   // Some steps read the files that have just been unpacked.
   const original = migrateRecord(header.cluster, dir.path);
   const source = findOriginal(dir, original);
   const cluster = restoredCluster(original, source, options.name, options.note);
   if (cluster.runtime !== "none")
     recordImages(imagesInUse(all, storePrefixOf(cluster)), header, dir, options.note);
-  const restored = await restoredObjects(all, cluster, dir, options);
+  const restored = await restoredObjects(all, cluster, dir, { ...options, hasOriginal: !!source });
+  noteWaitingVolumes(dir, options.note);
   const objects = source
     ? await besideOriginal(restored, original, { source, copy: dir.path }, options)
     : restored;

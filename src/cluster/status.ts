@@ -7,7 +7,12 @@ import type { FirewallReconciler } from "../network/firewall/reconciler.ts";
 import type { Component } from "../platform/component.ts";
 import type { Certificate } from "./credentials/renewal.ts";
 import { rotationProblems } from "./credentials/tokens/published.ts";
-import { backupProblems, readBackupRecord } from "./health/backups.ts";
+import {
+  backupProblems,
+  incompleteBackupProblems,
+  readBackupRecord,
+  waitingVolumeProblems,
+} from "./health/backups.ts";
 import { firewallProblems } from "./health/conflicts.ts";
 import {
   certificateFileProblems,
@@ -115,6 +120,8 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
     ...stateProblems(dir, { ...cluster, server }, true, now),
     ...runDirProblems(cluster),
     ...backupProblems(cluster, readBackupRecord(dir)),
+    ...incompleteBackupProblems(dir),
+    ...waitingVolumeProblems(dir),
     ...certificates.flatMap(({ path, expiry }) => certificateProblems(path, expiry, now)),
     ...kubelets.flatMap((path) => certificateFileProblems(path, now)),
   ];

@@ -477,6 +477,7 @@ export class Kubelet implements Component {
       nativeHistograms: this.#nativeHistograms,
       logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),
       handleImageRequest: this.#options.handleImageRequest,
+      handleVolumeRequest: this.#options.handleVolumeRequest,
       handleProbeRequest: this.#options.handleProbeRequest,
       componentLogs: this.#options.componentLogs,
       listFlows: this.#options.listFlows,

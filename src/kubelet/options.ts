@@ -39,6 +39,12 @@ export interface KubeletOptions
   handleImageRequest?: (method: string, args: unknown) => Promise<object>;
   /** The same for POST /probe/METHOD, with which `kubun status` tests the pod network. */
   handleProbeRequest?: (method: string, args: unknown) => Promise<object>;
+  /** Answers POST /volumes/METHOD with a stream, for `kubun backup` and `kubun restore`. */
+  handleVolumeRequest?: (
+    method: string,
+    args: unknown,
+    signal: AbortSignal,
+  ) => AsyncIterable<Uint8Array>;
   componentLogs?: ComponentLogs | undefined;
   /** Answers GET /flows, with the messages of proto/kubun/cluster/v1/flows.proto. */
   listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;

@@ -47,6 +47,7 @@ const signatures = {
   setxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.i32], returns: T.i32 },
   lgetxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64], returns: T.i64 },
   llistxattr: { args: [T.ptr, T.ptr, T.u64], returns: T.i64 },
+  flistxattr: { args: [T.i32, T.ptr, T.u64], returns: T.i32 },
   futimens: { args: [T.i32, T.ptr], returns: T.i32 },
   utimensat: { args: [T.i32, T.ptr, T.ptr, T.i32], returns: T.i32 },
   socket: { args: [T.i32, T.i32, T.i32], returns: T.i32 },
@@ -261,7 +262,7 @@ const XATTR_MAX = 65_536;
 const xattrBuffer = Buffer.alloc(XATTR_MAX);
 
 /** An extended attribute's value, or undefined if it isn't set. */
-export function getXattr(path: Path, name: string): Uint8Array | undefined {
+export function getXattr(path: Path, name: Path): Uint8Array | undefined {
   const n = Number(
     libc().lgetxattr(ptr(cstring(path)), ptr(cstring(name)), ptr(xattrBuffer), BigInt(XATTR_MAX)),
   );
@@ -269,10 +270,10 @@ export function getXattr(path: Path, name: string): Uint8Array | undefined {
 }
 
 /** The names of a file's extended attributes; empty if the file system does not support them. */
-export function listXattrs(path: Path): string[] {
+export function listXattrs(path: Path, encoding: "utf8" | "latin1" = "utf8"): string[] {
   const n = Number(libc().llistxattr(ptr(cstring(path)), ptr(xattrBuffer), BigInt(XATTR_MAX)));
   if (n === -1 && errno() !== Errno.ENOTSUP) checkSyscall(n, `listxattr ${pathText(path)}`);
-  return n <= 0 ? [] : xattrBuffer.toString("utf8", 0, n - 1).split("\0");
+  return n <= 0 ? [] : xattrBuffer.toString(encoding, 0, n - 1).split("\0");
 }
 
 const AT_FDCWD = -100;

@@ -77,18 +77,20 @@ export const PARTIAL_SUFFIX = /\.[0-9a-f]{8}\.partial$/;
 /**
  * As `writeDurable`, for content that arrives over time. The umask applies. If `write` rejects, the
  * old file stays.
+ * @param finalPath is asked once the content is on the disk, and may choose another name there
  */
 export async function writeDurableStream(
   path: string,
   mode: number,
-  write: (file: FileHandle) => Promise<void>,
+  write: (file: FileHandle) => Promise<unknown>,
+  finalPath: () => Promise<string> = async () => path,
 ): Promise<void> {
   const partial = `${path}.${crypto.randomUUID().slice(0, 8)}.partial`;
   await using file = await open(partial, "wx", mode);
   try {
     await write(file);
     await fsync(file);
-    renameSync(partial, path);
+    renameSync(partial, await finalPath());
     await fsyncDirectory(dirname(path));
   } finally {
     rmSync(partial, { force: true });

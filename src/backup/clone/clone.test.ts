@@ -15,6 +15,7 @@ import { prepareEncryptionForEmptyStore } from "../../cluster/spec/encryption.ts
 import { Store } from "../../store/mod.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { openClusterEncryption } from "../encryption.ts";
+import { Survey } from "../inventory.ts";
 import { readState } from "../read-state.ts";
 import { writeState } from "../write-state.ts";
 import { type CloneOptions, cloneCluster } from "./clone.ts";
@@ -271,9 +272,9 @@ test("layers and volumes are copies", async () => {
   fs.chmodSync(source.file(store, `layers/${aa}/diff/bin`), 0o1750);
   fs.mkdirSync(clone.path);
   expect([
-    await copyVolumes(source, settings, clone, note),
+    await copyVolumes(source, settings, clone, new Survey(source, settings), note),
     await copyImages(source, clone),
-  ]).toEqual([1, 1]);
+  ]).toEqual([["pvc-1"], 1]);
   const isShared = (path: string) =>
     fs.statSync(source.file(path)).ino === fs.statSync(clone.file(path)).ino;
   expect(

@@ -15,8 +15,10 @@ import { plural } from "../../platform/plural.ts";
 import { ownProvisioners } from "../adapt.ts";
 import { notePoliciesWithApiPort } from "../api-port.ts";
 import { openClusterEncryption } from "../encryption.ts";
-import { markingMissingData, volumesIn } from "../missing.ts";
+import { Survey } from "../inventory.ts";
+import { markingMissingData, noteWaitingVolumes, relocatingVolumes } from "../missing.ts";
 import { checkNotDeleted } from "../read-state.ts";
+import { findSources } from "../read-volumes.ts";
 import { disconnectMachines, retainSharedData } from "../separate.ts";
 import { Separation } from "../separation.ts";
 import { asFirstMachine, createCluster } from "../write-state.ts";
@@ -42,16 +44,20 @@ function copySpecFiles(source: DataDir, clone: DataDir): void {
 }
 
 /** Warns the user about PersistentVolumes whose data was not copied into the clone's directory. */
-function noteOutsideVolumes(
+async function noteOutsideVolumes(
   { objects, prefix }: Snapshot,
+  survey: Survey,
   clone: DataDir,
   cluster: ClusterFile,
   note: CloneOptions["note"],
-): void {
+): Promise<void> {
   const names = objects.flatMap(
     (object) => /^persistentvolumes\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1] ?? [],
   );
-  const copied = volumesIn(clone, cluster);
+  await using held = new AsyncDisposableStack();
+  const copied = new Set(
+    survey.volumes(await findSources(clone, cluster, survey.hostPaths, held)).held,
+  );
   const outside = names.filter((name) => !copied.has(name));
   const outcome = cluster.isolateNodes
     ? "is outside the provisioner's default directory and was not copied"
@@ -65,10 +71,11 @@ async function copyNodeFiles(
   source: DataDir,
   cluster: ClusterFile,
   clone: DataDir,
+  survey: Survey,
   note: CloneOptions["note"],
 ): Promise<{ copied: string[]; volumes: number }> {
   if (nodeHomes(source, cluster).length === 0) return { copied: [], volumes: 0 };
-  const volumes = await copyVolumes(source, cluster, clone, note);
+  const { length: volumes } = await copyVolumes(source, cluster, clone, survey, note);
   if (cluster.runtime === "containerd" || cluster.runtime === "external")
     note(
       "Only the embedded runtime's images are cloned: the clone pulls its own, and local ones have to be imported again.",
@@ -117,15 +124,18 @@ export async function cloneCluster(
   let copied: string[] = [];
   await createCluster(dir, async () => {
     // Objects come first, so that every volume they refer to exists by the time volumes are read.
+    const survey = new Survey(source, original);
     const snapshot = await readSource(source.path, original, options);
+    survey.add(snapshot.objects);
     const { prefix, revision } = snapshot;
     const settings = cloneSettings(original, name, note);
     const cluster = { ...settings, encryptionKey: prepareEncryptionForEmptyStore(settings, dir) };
     copySpecFiles(source, dir);
     copyManifestEdits(source.path, dir.path, note);
-    const files = await copyNodeFiles(source, original, dir, note);
+    const files = await copyNodeFiles(source, original, dir, survey, note);
     checkNotDeleted(source, original);
-    noteOutsideVolumes(snapshot, dir, cluster, note);
+    await noteOutsideVolumes(snapshot, survey, dir, cluster, note);
+    noteWaitingVolumes(dir, note);
     notePoliciesWithApiPort(snapshot, original, note);
     const ownNodes = new Set(
       nodeHomes(source, original).map(({ index }) => nodeName(original, index)),
@@ -136,9 +146,9 @@ export async function cloneCluster(
       nodeName(original, 0),
     );
     const cloned = withoutIdentity(
-      retainSharedData(disconnected, prefix, await ownProvisioners(cluster)).map(
-        markingMissingData(dir, cluster),
-      ),
+      retainSharedData(disconnected, prefix, await ownProvisioners(cluster))
+        .map(markingMissingData(dir, cluster))
+        .map(relocatingVolumes(dir, cluster, true)),
       prefix,
       ownNodes,
     );

@@ -21,7 +21,7 @@ const sourceOnlyPaths: readonly RegExp[] = [
  * Removes the token from a service account token Secret, so that the token controller issues a new
  * one.
  */
-function withoutToken(secret: core.Secret): core.Secret | undefined {
+export function withoutToken(secret: core.Secret): core.Secret | undefined {
   if (secret.type !== "kubernetes.io/service-account-token") return undefined;
   const { token, "ca.crt": ca, ...data } = secret.data ?? {};
   return { ...secret, data, immutable: undefined };

@@ -6,55 +6,89 @@ import { imageStoreOf, layerSharing } from "../../cluster/images/layer-sharing.t
 import { enableRuntimeFs, mountRuntimeFs } from "../../cluster/machine/runtime-fs.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { isIncludedIn, isNodeDir, NODE_DIR, RESTORE_MARKER } from "../../cluster/model/layout.ts";
+import {
+  isIncludedIn,
+  isNodeDir,
+  NODE_DIR,
+  RESTORE_MARKER,
+  RESTORED_VOLUMES_DIR,
+} from "../../cluster/model/layout.ts";
 import { MANIFEST_EDITS_DIR } from "../../cluster/model/manifest-edits.ts";
 import { RUNTIME_FS } from "../../cluster/model/node-layout.ts";
 import { SPEC_FILES_DIR } from "../../components/model/paths.ts";
 import { mountTable } from "../../platform/linux/mount-table.ts";
 import { copyStores } from "../../runtime/images/copy-store.ts";
 import { ImageStore } from "../../runtime/images/store.ts";
+import type { Survey } from "../inventory.ts";
+import { readOtherMachines } from "../read-machines.ts";
 import { copyContent, TreeReader } from "../read-tree.ts";
-import { readVolumes } from "../read-volumes.ts";
+import { findSources, readVolumes, type VolumePart } from "../read-volumes.ts";
+import { isIndexPart, isInVolume, type SavedImages } from "../state.ts";
 import { TreeWriter } from "../write-tree.ts";
 
 /** Copies the paths that `includes` accepts, as reflinks if the file system has them. */
-function copyTree(from: string, to: string, includes: (path: string) => boolean): void {
+async function copyTree(
+  from: string,
+  to: string,
+  includes: (path: string) => boolean,
+): Promise<void> {
   using writer = new TreeWriter(to, includes);
   const reader = new TreeReader({ includes, readFile: copyContent((fd) => writer.reflink(fd)) });
   for (const name of readdirSync(from))
     for (const part of reader.read(Buffer.from(join(from, name)), Buffer.from(name)))
       writer.add(part);
-  writer.finish();
+  await writer.finish();
 }
 
-const volumesDir = new RegExp(`^${NODE_DIR}/volumes$`);
+const podData = new RegExp(`^(${NODE_DIR}/(volumes|root|overlays)|${RESTORED_VOLUMES_DIR})$`);
 
-/** Copies the nodes' volumes and the clone's other files, and returns the number of volumes. */
+/**
+ * Copies the nodes' volumes and the clone's other files. Returns the names of the volumes.
+ * @throws Error if one of this machine cannot be read
+ */
 export async function copyVolumes(
   source: DataDir,
   cluster: ClusterFile,
   clone: DataDir,
+  survey: Survey,
   note: (line: string) => void,
-): Promise<number> {
-  const includes = (path: string): boolean => isIncludedIn("clone", path);
+): Promise<string[]> {
+  const includes = (path: string): boolean => isInVolume(path) || isIncludedIn("clone", path);
   // The configuration's files are copied separately, because that must work on macOS too.
   const separate = [SPEC_FILES_DIR, MANIFEST_EDITS_DIR];
-  copyTree(
+  await copyTree(
     source.path,
     clone.path,
-    (path) => includes(path) && !separate.includes(path) && !volumesDir.test(path),
+    (path) => includes(path) && !separate.includes(path) && !podData.test(path),
   );
+  await using held = new AsyncDisposableStack();
+  const sources = await findSources(source, cluster, survey.hostPaths, held);
   using writer = new TreeWriter(clone.path, includes);
+  const copied: string[] = [];
+  const copy = async (
+    parts: AsyncIterable<VolumePart | SavedImages>,
+    onMissing: (message: string) => void,
+  ): Promise<void> => {
+    for await (const part of parts)
+      if (!isIndexPart(part)) writer.add(part);
+      else if (part.type === "volume") copied.push(part.name);
+      else if (part.type === "missing")
+        onMissing(`the volume ${part.name} can't be copied: ${part.why}`);
+  };
   const options = {
     scratchDir: clone.file(RESTORE_MARKER),
     reflink: (fd: number) => writer.reflink(fd),
   };
-  for await (const part of readVolumes(source, cluster, options)) writer.add(part);
-  writer.finish();
-  const lost = [...writer.lostXattrs];
-  if (lost.length > 0) note(`These extended attributes could not be set here: ${lost.join(", ")}.`);
-  const dirs = readdirSync(clone.path).map((name) => clone.file(name, "volumes"));
-  return dirs.flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : [])).length;
+  await copy(readVolumes(source, cluster, sources, options), (message) => {
+    throw new Error(message);
+  });
+  const volumes = survey.farVolumes(copied);
+  await copy(readOtherMachines(source, cluster, { volumes, images: [], note }), (message) =>
+    note(`warning: ${message}.`),
+  );
+  await writer.finish();
+  for (const line of writer.losses.notes()) note(line);
+  return copied;
 }
 
 /**
@@ -91,6 +125,6 @@ export async function copyImages(source: DataDir, clone: DataDir): Promise<numbe
   }
   // The source is stopped, so its runtime disk image holds no containers and can be copied as a
   // whole.
-  copyTree(source.path, clone.path, (path) => path === `${RUNTIME_FS}.img`);
+  await copyTree(source.path, clone.path, (path) => path === `${RUNTIME_FS}.img`);
   return undefined;
 }

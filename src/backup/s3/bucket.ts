@@ -119,6 +119,16 @@ export class Bucket {
     }
   }
 
+  /** Downloads the last bytes of an object, or all of a shorter one. */
+  tail(key: string, length: number): Promise<Buffer> {
+    const request: S3Request = { method: "GET", key, headers: { range: `bytes=-${length}` } };
+    return this.#transport.call(request, async (response) => {
+      if (response.status !== 206 && Number(response.headers.get("content-length")) > length)
+        throw new S3Error("InvalidRange", "the server cannot send a part of an object");
+      return Buffer.from(await response.arrayBuffer());
+    });
+  }
+
   async list(prefix: string): Promise<string[]> {
     const keys: string[] = [];
     let token: string | undefined;

@@ -162,7 +162,8 @@ export class MockS3 implements AsyncDisposable {
     const { bytes, metadata } = object;
     const headers = { ...metadata, etag: etagOf(bytes) };
     if (!range) return { status: 200, headers, body: bytes };
-    const start = Number(/\d+/.exec(range));
+    const first = Number(/-?\d+/.exec(range));
+    const start = first < 0 ? Math.max(0, bytes.length + first) : first;
     const rest = { "content-range": `bytes ${start}-${bytes.length - 1}/${bytes.length}` };
     return { status: 206, headers: { ...headers, ...rest }, body: bytes.subarray(start) };
   }

@@ -6,6 +6,7 @@ import type { Component } from "../../platform/component.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { type Distribution, distributionOf } from "../model/distribution.ts";
+import { RESTORED_VOLUMES_DIR } from "../model/layout.ts";
 import { nodeName, volumesDirOf } from "../model/node-layout.ts";
 import { type addonNames, isAddonEnabled } from "../model/spec.ts";
 import type { Addon, NodeContext } from "./addon.ts";
@@ -46,6 +47,10 @@ const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       runSetupTask("storage-class", async () =>
         (await loadClasses()).createClassOnce(api, "StorageClass"),
       ),
+    async onStarted({ api, dir, addHiddenComponent }) {
+      if (existsSync(dir.file(RESTORED_VOLUMES_DIR)))
+        addHiddenComponent((await import("./restored-volumes.ts")).startVolumeDelivery(api, dir));
+    },
     async createNodeComponent({ transport, nodeName, dir }) {
       const { Provisioner } = await import("../../provisioner/mod.ts");
       return new Provisioner({ transport, nodeName, root: volumesDirOf({ dir }) });

@@ -1,10 +1,11 @@
-// The results of scheduled backups, as recorded in the data directory.
+// The results of backups and restores, as recorded in the data directory.
 import { s3FileError } from "../credentials/s3-settings.ts";
 import { isS3 } from "../model/backup-settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { INCOMPLETE_BACKUP_FILE, RESTORED_VOLUMES_DIR } from "../model/layout.ts";
 import { type Problem, problem } from "../model/problems.ts";
-import { tryReadJson } from "../model/state-dir.ts";
+import { tryReadDir, tryReadJson } from "../model/state-dir.ts";
 
 export const BACKUP_RECORD = "backup-status.json";
 
@@ -42,4 +43,21 @@ export function backupProblems(cluster: ClusterFile, record: BackupRecord | unde
     ? `the last that succeeded is from ${new Date(record.lastSuccess).toISOString()}`
     : "none has succeeded yet";
   return [problem("BackupFailing", record?.to ?? cluster.backupTo ?? "", `${error}; ${last}`)];
+}
+
+/** The content of INCOMPLETE_BACKUP_FILE. */
+export interface IncompleteBackup {
+  file: string;
+  /** The volumes that it lacks, and why. */
+  missing: string;
+}
+
+export function incompleteBackupProblems(dir: DataDir): Problem[] {
+  const last = tryReadJson<IncompleteBackup>(dir.file(INCOMPLETE_BACKUP_FILE));
+  return last ? [problem("BackupIncomplete", last.file, last.missing)] : [];
+}
+
+export function waitingVolumeProblems(dir: DataDir): Problem[] {
+  const names = tryReadDir(dir.file(RESTORED_VOLUMES_DIR)).filter((name) => !name.startsWith("."));
+  return names.length > 0 ? [problem("VolumeWaiting", names.join(", "))] : [];
 }

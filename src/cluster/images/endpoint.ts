@@ -1,4 +1,5 @@
 // A node's handlers for `kubun image` on another machine. remote.ts is the client.
+import { existsSync } from "node:fs";
 import { appendFile, mkdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { readdirOrEmpty } from "../../platform/files.ts";
@@ -23,12 +24,18 @@ async function removeAbandoned(dir: string): Promise<void> {
   }
 }
 
-function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
-  const fileOf = (upload: string): string => {
-    if (!/^[0-9a-f-]{36}$/.test(upload))
-      throw new Error(`invalid upload ID ${JSON.stringify(upload)}`);
-    return join(uploadsDir, upload);
-  };
+const uploadsDirOf = (nodeDir: string): string => join(nodeDir, "image-uploads");
+
+/** The file that `append` writes. */
+export function uploadPath(nodeDir: string, upload: string): string {
+  if (!/^[0-9a-f-]{36}$/.test(upload))
+    throw new Error(`invalid upload ID ${JSON.stringify(upload)}`);
+  return join(uploadsDirOf(nodeDir), upload);
+}
+
+function imageCalls(runtimeSocket: string, nodeDir: string): ImageCalls {
+  const uploadsDir = uploadsDirOf(nodeDir);
+  const fileOf = (upload: string): string => uploadPath(nodeDir, upload);
   const onNode = async <T>(call: (images: NodeImages) => Promise<T>): Promise<T> => {
     await using images = await remoteTarget(runtimeSocket);
     return await call(images);
@@ -36,6 +43,7 @@ function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
   return {
     async append(upload, data) {
       await mkdir(uploadsDir, { recursive: true, mode: 0o700 });
+      if (!existsSync(fileOf(upload))) await removeAbandoned(uploadsDir);
       await appendFile(fileOf(upload), Buffer.from(data, "base64"));
     },
     async import(upload, names) {
@@ -44,7 +52,6 @@ function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
         return await onNode((images) => images.import(file, names));
       } finally {
         await rm(file, { force: true });
-        await removeAbandoned(uploadsDir);
       }
     },
     list: () => onNode((images) => images.list()),
@@ -63,7 +70,7 @@ export async function handleImageCall(
   method: string,
   args: unknown,
 ): Promise<object> {
-  const calls = imageCalls(runtimeSocket, join(nodeDir, "image-uploads"));
+  const calls = imageCalls(runtimeSocket, nodeDir);
   if (!Object.hasOwn(calls, method) || !Array.isArray(args))
     return { error: `invalid call ${JSON.stringify(method)}` };
   const call = calls[method as keyof ImageCalls] as (...args: unknown[]) => Promise<unknown>;

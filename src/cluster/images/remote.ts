@@ -16,7 +16,7 @@ import type { ImageCalls } from "./endpoint.ts";
  */
 const CHUNK = 1 << 19;
 
-export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
+const callsTo = (api: HttpTransport, nodeName: string) =>
   async function call<K extends keyof ImageCalls>(
     method: K,
     ...args: Parameters<ImageCalls[K]>
@@ -28,11 +28,26 @@ export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
     };
     if (error !== undefined) throw new Error(`node ${nodeName}: ${error}`);
     return result;
-  }
+  };
+
+/** Writes a file on a node. `id` is a UUID. */
+export async function appendUpload(
+  api: HttpTransport,
+  nodeName: string,
+  id: string,
+  content: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  const call = callsTo(api, nodeName);
+  for await (const bytes of content)
+    for (let at = 0; at < bytes.length; at += CHUNK)
+      await call("append", id, bytes.subarray(at, at + CHUNK).toBase64());
+}
+
+export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
+  const call = callsTo(api, nodeName);
   async function upload(file: string, names: readonly string[]): Promise<string[]> {
     const id = randomUUID();
-    for await (const chunk of createReadStream(file, { highWaterMark: CHUNK }))
-      await call("append", id, chunk.toString("base64"));
+    await appendUpload(api, nodeName, id, createReadStream(file, { highWaterMark: CHUNK }));
     return call("import", id, names);
   }
   return {

@@ -25,6 +25,10 @@ export const COREFILE_COPY = "corefile.json";
 export const RESTORED_IMAGES_PREFIX = "restored-images-";
 /** The objects and settings as they were before the last conversion. */
 export const UPGRADE_BACKUP = "before-upgrade.backup";
+/** In a restored cluster, the volumes of other machines, until their nodes have them. */
+export const RESTORED_VOLUMES_DIR = "restored-volumes";
+/** Exists while the last backup with volumes is one that lacks some. */
+export const INCOMPLETE_BACKUP_FILE = "backup-incomplete.json";
 /** In a clone, what its source uses: see source-use.ts. */
 export const SOURCE_USE_FILE = "source-use.json";
 /** In a restored cluster, the names of the images that its workloads had at the backup. */
@@ -40,6 +44,7 @@ const layout: Readonly<Record<string, Entry>> = {
   "servers\\.json": {},
   "backup-status\\.json": {},
   "before-upgrade\\.backup": {},
+  "backup-incomplete\\.json": {},
   "admin\\.kubeconfig(\\.lock)?": {},
   [GROWTH_MARKER]: {},
   "\\.kubun-restoring": {},
@@ -58,6 +63,7 @@ const layout: Readonly<Record<string, Entry>> = {
   "manifest-edits": { backup: true, clone: true },
   "corefile\\.json": { backup: true, clone: true },
   [`${RESTORED_IMAGES_PREFIX}\\d+`]: { backup: true, clone: true },
+  [RESTORED_VOLUMES_DIR]: { backup: true, clone: true },
   "source-use\\.json": { backup: true, clone: true },
   "backup-images\\.json": {},
   registry: { backup: true, clone: true },
@@ -68,6 +74,8 @@ const layout: Readonly<Record<string, Entry>> = {
   // Node directories are not copied: a clone gets only their images and volumes.
   [NODE_DIR]: {},
   [`${NODE_DIR}/volumes`]: { backup: true, clone: true },
+  // An isolated node's own files. Only those that workloads mount are copied.
+  [`${NODE_DIR}/(root|overlays)`]: { backup: true, clone: true },
   // The kubelet's records of who may use which image.
   [`${NODE_DIR}/kubelet/image_manager`]: { clone: true },
 };

@@ -307,6 +307,18 @@ export const problemKinds = {
     remedy: () =>
       "fix the cause, or change --backup-to; the backup is tried again, first after five minutes",
   },
+  BackupIncomplete: {
+    severity: "warning",
+    message: (file, missing) => `the last backup, ${file}, lacks ${missing}`,
+    remedy: () => "fix that cause, or delete the PersistentVolumeClaim, and back up again",
+  },
+  VolumeWaiting: {
+    severity: "warning",
+    message: (volumes) =>
+      `the data of these volumes waits for their nodes on other machines: ${volumes}`,
+    remedy: () =>
+      `join each machine, or one with its node's name; or give it up with ${remedy("machines remove MACHINE")}, and its volumes move to another node`,
+  },
   VolumeMissing: {
     severity: "error",
     message: (path, claim) =>

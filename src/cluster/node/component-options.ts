@@ -65,6 +65,14 @@ export function kubeletOptionsOf(
         hasMachineFiles: !host.hasOwnRoot,
       }),
     ...imageHooks(credentials, host, cluster.firstNode, runtime),
+    async *handleVolumeRequest(method, args, signal) {
+      yield* (await import("./volume-endpoint.ts")).handleVolumeCall(
+        host.dir,
+        method,
+        args,
+        signal,
+      );
+    },
     serving: {
       host: host.address,
       port: KUBELET_PORT,

@@ -35,6 +35,7 @@ import { firstNodeAddress, type NodeHome, nodeName, volumesDirOf } from "../mode
 import { mountsOfNode } from "../model/node-mounts.ts";
 import { type Bind, MountTree, makeDirectory } from "./mount-tree.ts";
 import { kubeletPaths } from "./paths.ts";
+import { moveRestoredFiles } from "./restored-files.ts";
 import { containerdPaths, embeddedPaths } from "./runtime.ts";
 import { environmentPaths, type identityFiles, mountSystem, programPaths } from "./system-files.ts";
 
@@ -242,6 +243,7 @@ export async function mountNodeRoot(
     uts: join(base, "uts"),
   };
   for (const path of [home.dir, home.runtimeDir]) makePrivateDirectory(path);
+  await moveRestoredFiles(home);
   mkdirSync(home.runDir, { recursive: true, mode: 0o711 });
   const paths = pathsOf(cluster, home);
   mount("tmpfs", makeDirectory(base), "tmpfs", 0, "mode=700");

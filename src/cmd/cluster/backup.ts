@@ -1,22 +1,47 @@
+import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { encodeArchive } from "../../backup/archive.ts";
 import { leavingRoom } from "../../backup/disk-room.ts";
-import { nextBackupName, openLocation, writeNamedBackup } from "../../backup/location.ts";
+import { nextBackupName, openLocation } from "../../backup/location.ts";
+import { writeNamedBackup } from "../../backup/named-file.ts";
 import { guardPauses } from "../../backup/pause.ts";
 import { pruneBackups } from "../../backup/prune.ts";
 import { readRestorableState } from "../../backup/read-state.ts";
 import { Summary } from "../../backup/summary.ts";
+import type { IncompleteBackup } from "../../cluster/health/backups.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import { isS3, s3Config } from "../../cluster/model/backup-settings.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
+import { INCOMPLETE_BACKUP_FILE } from "../../cluster/model/layout.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
+import { ignoreSystemError } from "../../cluster/model/state-dir.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
+import { writeAtomic } from "../../platform/files.ts";
 import { printAll } from "../../platform/output.ts";
+import { standardInput } from "../../platform/runtime/stdin.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
-import { bool, command, integer, list, UsageError } from "../model/flags.ts";
+import { bool, command, integer, list, optionalText, UsageError } from "../model/flags.ts";
 import { interruptible } from "../model/interruptible.ts";
 import { runAsMappedRoot } from "../model/mapped-root.ts";
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
+
+/** Lets `status` report a backup that lacks volumes, until one is complete. */
+function recordOutcome(dir: DataDir, incomplete: IncompleteBackup | undefined): void {
+  try {
+    if (incomplete) writeAtomic(dir.file(INCOMPLETE_BACKUP_FILE), JSON.stringify(incomplete));
+    else rmSync(dir.file(INCOMPLETE_BACKUP_FILE), { force: true });
+  } catch (error) {
+    // A full or read-only disk may still be backed up.
+    ignoreSystemError(error);
+  }
+}
+
+async function serve(nodeDir: string): Promise<number> {
+  const { serveNodeCall } = await import("../../backup/node-calls.ts");
+  const call = JSON.parse(Buffer.concat(await Array.fromAsync(standardInput())).toString());
+  return (await printAll(serveNodeCall(nodeDir, call))) ? 0 : 1;
+}
 
 export default command({
   name: "backup",
@@ -38,7 +63,7 @@ export default command({
     ...clusterFlags,
     volumes: bool(
       true,
-      "include this machine's volumes of the default StorageClass, whose pods are paused briefly",
+      "include all machines' volumes of the default StorageClass, whose pods are paused briefly",
     ),
     images: bool(
       true,
@@ -52,17 +77,20 @@ export default command({
     "s3-config": s3Config,
     // Set for the process that resumes paused containers if the backup is killed.
     guard: { ...list("DIR", [], ""), hidden: true },
+    // Set for the process that answers a backup or restore on another machine.
+    serve: { ...optionalText("DIR", ""), hidden: true },
   },
   maxArguments: 1,
   async run(values, [target]) {
     if (values.guard.length > 0) return await guardPauses(values.guard);
+    if (values.serve) return await serve(values.serve);
     if (!target) throw new UsageError("backup needs a file to write: kubun backup FILE");
     if (target === "-" && process.stdout.isTTY)
       throw new UsageError("a backup is not written to a terminal: redirect it, or name a file");
     const { dir, cluster: found } = await findCluster(values);
     if (found.worker)
       throw new UsageError(
-        `this machine is a worker node: back up the cluster on a control plane's machine, and this node's volumes by copying ${dir.file("node/volumes")}`,
+        "this machine is a worker node: back up the cluster on a control plane's machine, which also saves this node's volumes",
       );
     if (found.owner && !isRoot()) throw needsRoot("only root can read this cluster's keys");
     checkMayChange(found);
@@ -72,6 +100,7 @@ export default command({
     const summary = new Summary();
     const { volumes, images } = values;
     const parts = summary.count(readRestorableState(dir, cluster, { volumes, images, note }));
+    let file = "on standard output";
     if (target === "-") {
       if (!(await printAll(interruptible(encodeArchive(parts))))) return 1;
     } else {
@@ -83,14 +112,21 @@ export default command({
       const content = interruptible(
         encodeArchive(isS3(target) ? parts : leavingRoom(parts, directory, dir.path)),
       );
-      await (given
-        ? writeNamedBackup(location, name, content, note)
-        : location.write(name, content));
-      process.stdout.write(`Saved ${summary.describe()} to ${location.displayPath(name)}\n`);
+      const backup = { clusterId: cluster.id, content, contents: () => summary.contents };
+      if (!given) await location.write(name, content);
+      file = location.displayPath(
+        given ? await writeNamedBackup(location, name, backup, note) : name,
+      );
+      process.stdout.write(`Saved ${summary.describe()} to ${file}\n`);
       if (values.keep > 0) await pruneBackups(location, cluster, name, values.keep, note);
     }
     for (const line of summary.backupNotes()) note(line);
-    summary.checkNothingLost();
+    const missing = summary.describeMissing();
+    if (volumes) recordOutcome(dir, missing === undefined ? undefined : { file, missing });
+    if (missing)
+      throw new Error(
+        `the backup lacks ${missing}. Fix that, delete the PersistentVolumeClaim, or leave volumes out with --volumes=false`,
+      );
     return 0;
   },
 });

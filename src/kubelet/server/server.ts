@@ -57,6 +57,9 @@ export interface KubeletServerOptions {
   logQuery?: boolean;
   handleImageRequest?: ((method: string, args: unknown) => Promise<object>) | undefined;
   handleProbeRequest?: ((method: string, args: unknown) => Promise<object>) | undefined;
+  handleVolumeRequest?:
+    | ((method: string, args: unknown, signal: AbortSignal) => AsyncIterable<Uint8Array>)
+    | undefined;
   componentLogs?: ComponentLogs | undefined;
   listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
   log: Logger;
@@ -157,6 +160,14 @@ const routes: Record<string, Handler> = {
   images: async (s, [method = ""], _, reply, body) => {
     if (!s.options.handleImageRequest || !body) throw new HttpError(404, "404 page not found\n");
     reply.json(await s.options.handleImageRequest(method, await body()));
+  },
+  volumes: async (s, [method = ""], _, reply, body) => {
+    if (!s.options.handleVolumeRequest || !body) throw new HttpError(404, "404 page not found\n");
+    for await (const chunk of s.options.handleVolumeRequest(method, await body(), reply.signal)) {
+      if (!reply.headersSent) reply.writeHead(200, "application/octet-stream");
+      await reply.write(chunk);
+    }
+    reply.end();
   },
   probe: async (s, [method = ""], _, reply, body) => {
     if (!s.options.handleProbeRequest || !body) throw new HttpError(404, "404 page not found\n");
@@ -325,7 +336,7 @@ export class KubeletServer {
   ): StreamListener {
     const head = requestHead(fields);
     const reply = new Reply(exchange, head);
-    const hasBody = head.method === "POST" && /^\/(images|probe)\//.test(head.url);
+    const hasBody = head.method === "POST" && /^\/(images|probe|volumes)\//.test(head.url);
     const [listener, body] = hasBody
       ? withJsonBody(exchange, reply.streamListener, end)
       : [reply.streamListener];

@@ -151,9 +151,9 @@ describe.skipIf(lacks(...containers, "busybox", "strace"))("as root", () => {
     // A small file can be copied between two turns of the writer, and that copy is consistent.
     const output = await sh(`file=${outside}; head -c 100M /dev/urandom >$file
       (while :; do echo 1<>$file; done) & trap "kill $!; wait; rm $file" EXIT
-      ! kubun backup refused.backup 2>&1; test ! -e refused.backup`);
+      ! kubun backup refused.backup 2>&1; rm refused.backup`);
     expect(output).toMatch(
-      /no consistent copy of the volume pvc-.* keeps writing to .*credits.outside/,
+      /lacks .* pvc-.*no consistent copy .* keeps writing to .*credits.outside/,
     );
     await expectWriting(sh);
   });

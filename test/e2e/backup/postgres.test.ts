@@ -11,19 +11,17 @@ import { containers, lacks } from "../../../src/testing/needs.ts";
 import { rounds } from "../../../src/testing/seed.ts";
 import { until } from "../support/cluster.ts";
 import { type TestHost, TestNetwork } from "../support/hosts.ts";
-import { POSTGRES, POSTGRES_USER, postgres, writePostgresRoot } from "../support/postgres.ts";
+import {
+  POSTGRES,
+  POSTGRES_USER,
+  postgres,
+  SINGLE_SERVER,
+  SUMS,
+  writePostgresRoot,
+} from "../support/postgres.ts";
 
 const COPIES = rounds(20);
 const TIMEOUT = 60_000 * COPIES;
-
-const START = `#!/bin/sh
-set -e
-if [ ! -e $PGDATA ]; then
-  initdb --username=postgres --auth=trust --no-locale --no-sync --wal-segsize=1 >/dev/null
-  echo "host all all all trust" >>$PGDATA/pg_hba.conf
-fi
-exec postgres -c listen_addresses='*' -c unix_socket_directories=/tmp
-`;
 
 const MANIFEST = `
 apiVersion: v1
@@ -45,11 +43,6 @@ spec:
       env: [{ name: PGDATA, value: /data/db }]
       volumeMounts: [{ name: data, mountPath: /data }]
 `;
-
-/** Each of pgbench's transactions adds the same amount to all four. */
-const SUMS = `select (select sum(abalance) from pgbench_accounts), (select sum(bbalance) from pgbench_branches),
-  (select sum(tbalance) from pgbench_tellers), (select sum(delta) from pgbench_history),
-  (select count(*) from pgbench_history)`;
 
 describe.skipIf(lacks(...containers, ...postgres, "pgbench"))(
   "under pgbench with checkpoints",
@@ -83,7 +76,7 @@ describe.skipIf(lacks(...containers, ...postgres, "pgbench"))(
       network = await TestNetwork.create();
       host = await network.host("one");
       if (process.env.KUBUN_PROGRAM) host.install([process.env.KUBUN_PROGRAM]);
-      const dockerfile = await writePostgresRoot(join(host.home, "image"), START);
+      const dockerfile = await writePostgresRoot(join(host.home, "image"), SINGLE_SERVER);
       writeFileSync(join(host.home, "Dockerfile"), dockerfile);
       await host.sh(
         `kubun up --name shop --detach; kubun image build image -f Dockerfile -t ${POSTGRES} --name shop

@@ -94,6 +94,8 @@ const cases: Record<ProblemCode, Case> = {
   StopUnfinished: { testedIn: "turns.test.ts" },
   NamespacesLost: { testedIn: "isolated-lifecycle.test.ts" },
   CrashLoop: {},
+  BackupIncomplete: { testedIn: "backup/machines.test.ts" },
+  VolumeWaiting: { testedIn: "backup/machines.test.ts" },
   VolumeMissing: { testedIn: "backup/consistency.test.ts" },
   ImagesMissing: { hasNoCommand: true },
   QuorumLost: CONTROL_PLANES,

@@ -47,6 +47,21 @@ chmod 700 $PGDATA
 exec postgres -c wal_keep_size=256MB -c listen_addresses='*' -c unix_socket_directories=/tmp -c wal_level=replica -c max_wal_senders=10
 `;
 
+/** An entrypoint for one server without followers. */
+export const SINGLE_SERVER = `#!/bin/sh
+set -e
+if [ ! -e $PGDATA ]; then
+  initdb --username=postgres --auth=trust --no-locale --no-sync --wal-segsize=1 >/dev/null
+  echo "host all all all trust" >>$PGDATA/pg_hba.conf
+fi
+exec postgres -c listen_addresses='*' -c unix_socket_directories=/tmp
+`;
+
+/** Each of pgbench's transactions adds the same amount to all four. */
+export const SUMS = `select (select sum(abalance) from pgbench_accounts), (select sum(bbalance) from pgbench_branches),
+  (select sum(tbalance) from pgbench_tellers), (select sum(delta) from pgbench_history),
+  (select count(*) from pgbench_history)`;
+
 /** Writes an image's files with `start` as its entrypoint. Returns its Dockerfile's text. */
 export async function writePostgresRoot(root: string, start: string): Promise<string> {
   const copy = (path: string, to = path) => {

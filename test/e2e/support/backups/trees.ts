@@ -16,12 +16,14 @@ export interface Random {
   (): number;
   maxDepth: number;
   maxAttribute: number;
+  hasOddAttributeNames: boolean;
 }
 
 export function randomOf(seed: number): Random {
   const next = seeded(seed);
   const maxDepth = next() < 0.4 ? 60 : 3;
-  return Object.assign(next, { maxDepth, maxAttribute: next() < 0.4 ? 65_536 : 20 });
+  const maxAttribute = next() < 0.3 ? 65_536 : 20;
+  return Object.assign(next, { maxDepth, maxAttribute, hasOddAttributeNames: next() < 0.3 });
 }
 
 export const pick = <T>(random: Random, items: readonly T[]): T =>
@@ -64,7 +66,8 @@ function addMetadata(random: Random, path: Buffer, hasMode: boolean): void {
   fs.lchownSync(path, pick(random, [0, 999, 2 ** 31 - 2]), pick(random, [0, 70_000]));
   if (hasMode) fs.chmodSync(path, pick(random, [0o644, 0o600, 0, 0o4755, 0o2770, 0o1777]));
   for (let count = pick(random, [0, 0, 1, 3]); count > 0; count--) {
-    const name = Buffer.from(`trusted.${newName(random)}`, "latin1");
+    const text = newName(random).replace(random.hasOddAttributeNames ? "" : /^\D+/, "");
+    const name = Buffer.from(`trusted.${text}`, "latin1");
     const length = Math.min(random.maxAttribute, pick(random, [0, 20, 3000, 8000, 65_536]));
     setXattr(path, name, noise(random, length));
   }

@@ -146,6 +146,9 @@ export async function backUp(
 ): Promise<Contents & { file: string }> {
   const file = `${step.model.next()}.backup`;
   await step.run(part, `kubun backup ${file} ${part.flag} --volumes=${withVolumes}`, {
+    // It still saves this machine's volumes, and only those are in the model.
+    mayFail:
+      /the backup lacks .*(is on another machine|is not Ready|no longer exists|\(node [\w-]+: )/,
     isAtomic: true,
   });
   await part.machine.ok(`mv ${file} $SHARED`);

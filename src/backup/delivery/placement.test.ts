@@ -1,0 +1,57 @@
+import { describe, expect, test } from "bun:test";
+import type * as core from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { hostnameOf } from "../provisioned.ts";
+import { onNode, placeVolume, usersOf } from "./placement.ts";
+
+const node = (name: string, status = "True", taints: object[] = []) =>
+  ({
+    metadata: { name, labels: { "kubernetes.io/hostname": name } },
+    spec: { taints },
+    status: { conditions: [{ type: "Ready", status }] },
+  }) as core.Node;
+
+const unplaced = { metadata: {}, spec: { claimRef: { namespace: "team", name: "data-db-0" } } };
+const nowhere = { required: { nodeSelectorTerms: [] } };
+const volume = onNode(
+  { ...unplaced, spec: { ...unplaced.spec, nodeAffinity: nowhere } },
+  node("worker"),
+);
+
+describe("a restored volume", () => {
+  const anywhere = { containers: [] };
+  const onB = { containers: [], nodeSelector: { "kubernetes.io/hostname": "b" } };
+  const tainted = node("own", "True", [{ key: "control-plane", effect: "NoSchedule" }]);
+
+  test.each<[string, core.PodSpec, core.Node[], string | undefined]>([
+    ["stays with its node", anywhere, [node("own"), node("worker")], "worker"],
+    ["waits for its node", anywhere, [node("own"), node("worker", "Unknown")], undefined],
+    ["moves to this machine", anywhere, [node("a"), node("own")], "own"],
+    [
+      "avoids a taint and a node that is down",
+      anywhere,
+      [tainted, node("b"), node("a", "False")],
+      "b",
+    ],
+    ["follows its pod's selector", onB, [node("own"), node("b")], "b"],
+    ["waits for a node that its pod accepts", onB, [node("own")], undefined],
+  ])("%s", (_, pod, nodes, expected) => {
+    const placed = placeVolume(volume, [pod], nodes, ["own"]).node;
+    expect(placed && hostnameOf(onNode(volume, placed))).toBe(expected);
+  });
+
+  test("is used by a StatefulSet without pods, but by no finished pod or other namespace", () => {
+    const metadata = { name: "db", namespace: "team" };
+    const spec = { volumes: [{ name: "a", persistentVolumeClaim: { claimName: "data-db-0" } }] };
+    const set = { volumeClaimTemplates: [{ metadata: { name: "data" } }], template: { spec: onB } };
+    const pod = { apiVersion: "v1", kind: "Pod", metadata, spec };
+    const objects = [
+      { apiVersion: "apps/v1", kind: "StatefulSet", metadata, spec: set },
+      pod,
+      { ...pod, status: { phase: "Failed" } },
+      { ...pod, metadata: { ...metadata, namespace: "other" } },
+      { ...pod, spec: {} },
+    ];
+    expect<unknown>(usersOf(volume, objects as KubeObject[])).toEqual([onB, spec]);
+  });
+});

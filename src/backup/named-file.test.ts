@@ -1,0 +1,99 @@
+import { afterAll, describe, expect, setSystemTime, test } from "bun:test";
+import { lstatSync, readdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { encodeArchive, readOutline } from "./archive.ts";
+import { contentsOf } from "./contents.ts";
+import { type BackupLocation, openLocation, s3Location } from "./location.ts";
+import { writeNamedBackup } from "./named-file.ts";
+import { headerOf } from "./read-state.ts";
+import { Bucket } from "./s3/bucket.ts";
+import { MockS3 } from "./s3/testing.ts";
+import type { BackupPart, IndexPart } from "./state.ts";
+import { note, removeTemporaries, settings, stream, temporary } from "./testing.ts";
+
+const s3 = await MockS3.start();
+afterAll(async () => {
+  setSystemTime();
+  removeTemporaries();
+  await s3[Symbol.asyncDispose]();
+});
+
+/** SIZE of the one volume, SIZE@MARK, "missing", "bare" without volumes, or another cluster's #ID. */
+type Step = number | string;
+
+let time = Date.UTC(2030, 0);
+
+async function backUp(location: BackupLocation, step: Step, version: number, name = "f") {
+  time += 1000;
+  setSystemTime(time);
+  const [size, mark = "first"] = String(step).split("@");
+  const id = String(step).startsWith("#") ? String(step) : settings.id;
+  const header = { ...headerOf({ ...settings, id }, step !== "bare"), localImages: [`${version}`] };
+  if (header.hasVolumes) header.volumes = { held: ["v"], absent: [], lost: [] };
+  const part: IndexPart =
+    step === "missing"
+      ? { type: "missing", name: "v", why: "" }
+      : { type: "volume", name: "v", size: Number(size) || 0, mark };
+  const index = header.hasVolumes ? [part] : [];
+  const content = encodeArchive(stream<BackupPart>(header, ...index));
+  const contents = () => contentsOf({ header, index });
+  await writeNamedBackup(location, name, { clusterId: id, content, contents }, note);
+}
+
+/** Returns each file without its time, and the number of the step that it is from. */
+async function filesAfter(location: BackupLocation, steps: readonly Step[]): Promise<string> {
+  for (const [i, step] of steps.entries()) await backUp(location, step, i + 1);
+  const files = (await location.list()).sort().map(async (name) => {
+    const tail = (length: number) => location.tail(name, length);
+    const { header } = await readOutline(location.read(name), tail, name);
+    return `${name.replace(/-\d+$/, "")}=${header.localImages}`;
+  });
+  return (await Promise.all(files)).join(" ");
+}
+
+const inDirectory = (): BackupLocation => openLocation(temporary(), undefined).location;
+
+describe.each([
+  ["a directory", inDirectory],
+  ["S3", () => s3Location(new Bucket("backups", s3.settings), `${time}/`)],
+])("a named backup in %s", (_, open) => {
+  test.each<[string, Step[], string]>([
+    ["replaces one with no more data", [0, 100, 10], "f=3"],
+    ["leaves the good one if it fails", [100, "missing", "missing"], "f=1 f.incomplete=3"],
+    ["replaces both once it succeeds", [100, "missing", 100], "f=3"],
+    ["replaces an incomplete one", ["missing", "missing"], "f=2"],
+    ["keeps the last one before a volume was emptied", [100, 100, 0, 0], "f=4 f.replaced=2"],
+    ["keeps one with ten times its data, until that is back", [100, 9, 9, 50], "f=4"],
+    ["keeps one of another directory", [100, "100@b", "100@b"], "f=3 f.replaced=1"],
+    ["keeps one with volumes", [100, "bare", "bare"], "f=3 f.replaced=1"],
+    ["replaces one without volumes", ["bare", 100], "f=2"],
+    ["keeps one of each other cluster", [100, "#b", 100, "#b", 100], "f=5 f.replaced=4"],
+  ])("%s", async (_, steps, files) => {
+    expect(await filesAfter(open(), steps)).toBe(files);
+  });
+});
+
+test("of many earlier directories, the last three and the largest are kept", async () => {
+  const steps = ["20@a", "90@b", "30@c", "30@d", "30@e", "30@f", "30@g", "30@h"];
+  expect((await filesAfter(inDirectory(), steps)).match(/\d/g)!.join("")).toBe("82567");
+});
+
+test("a name that has the backups of too many clusters is refused, except to those", async () => {
+  const location = inDirectory();
+  for (let i = 0; i <= 10; i++) await backUp(location, `#${i}`, i);
+  await expect(backUp(location, "#new", 0)).rejects.toThrow("backups of 11 other clusters");
+  await backUp(location, "#3", 0);
+  expect(await location.list()).toHaveLength(11);
+});
+
+test("a link stays, and copies are kept beside the file behind it", async () => {
+  const [near, far] = [temporary(), temporary()];
+  await backUp(openLocation(far, undefined).location, 100, 1);
+  symlinkSync(join(far, "f"), join(near, "link"));
+  const { location, name } = openLocation(join(near, "link"), undefined, true);
+  await backUp(location, 0, 2, name);
+  expect([lstatSync(join(near, "link")).isSymbolicLink(), readdirSync(far).length]).toEqual([
+    true,
+    2,
+  ]);
+});
