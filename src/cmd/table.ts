@@ -121,7 +121,7 @@ export const commandGroups: readonly Group[] = [
       {
         name: "restore",
         lock: "alone",
-        summary: "Creates a cluster from a backup, on this machine or another",
+        summary: "Creates a cluster from a backup, or brings back one namespace",
         load: async () => (await import("./cluster/restore.ts")).default,
       },
       {

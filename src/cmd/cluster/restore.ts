@@ -10,6 +10,7 @@ import { Summary } from "../../backup/summary.ts";
 import { writeState } from "../../backup/write-state.ts";
 import { isS3, s3Config } from "../../cluster/model/backup-settings.ts";
 import { needsRootToRun } from "../../cluster/model/cluster-file.ts";
+import { DataDir } from "../../cluster/model/data-dir.ts";
 import { parseCidrPair } from "../../cluster/model/dual-stack.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
@@ -70,16 +71,27 @@ function checkHeader({ cluster }: BackupHeader, source: string): void {
   throw new NeedsMappedRoot();
 }
 
+async function deliver(dir: DataDir): Promise<void> {
+  const { RunningCluster } = await import("../../backup/running-cluster.ts");
+  const { deliverWaitingVolumes } = await import("../../backup/delivery/deliver.ts");
+  using running = await RunningCluster.connect(dir, dir.readActive()!);
+  await deliverWaitingVolumes(running, (line) => void process.stdout.write(`${line}\n`));
+}
+
 export default command({
   name: "restore",
   progressMessage: "restoring the cluster",
   usage: "FILE",
   description:
-    "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten.",
+    "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten. With --namespace, the running cluster gets what it lacks of that namespace.",
   examples: [
     [
       "kubun restore dev.backup --name dev",
       "Restore a backup as the cluster dev; 'kubun up --name dev' then starts it",
+    ],
+    [
+      "kubun restore dev.backup --name dev --namespace shop",
+      "Bring back the deleted namespace shop in the running cluster dev",
     ],
     [
       "kubun restore cluster.db --files saved --name dev",
@@ -87,7 +99,14 @@ export default command({
     ],
   ],
   flags: {
-    name: clusterNameFlag("name of the new cluster"),
+    name: clusterNameFlag("name of the new cluster, or with --namespace of the running one"),
+    namespace: {
+      ...optionalText(
+        "NAME",
+        "restore only this namespace, with its volumes and images, into a running cluster",
+      ),
+      short: "n",
+    },
     "data-dir": optionalText(
       "DIR",
       "data directory of the new cluster, which must be empty (default: .kubun, unless there is a name)",
@@ -104,11 +123,24 @@ export default command({
       "with an etcd snapshot: directory with copies of the cluster's pki/, cluster.json and node/volumes/",
     ),
     "s3-config": s3Config,
+    // Set for the process that gives a restored cluster's volumes to the nodes of other machines.
+    deliver: { ...bool(false, ""), hidden: true },
   },
   maxArguments: 1,
   async run(values, [source]) {
+    if (values.deliver) return await deliver(new DataDir(values["data-dir"]!));
     if (!source)
       throw new UsageError("restore needs a backup to read: kubun restore FILE --name NAME");
+    if (values.namespace !== undefined) {
+      const other = (["pod-cidr", "service-cidr"] as const).find((flag) => values[flag]);
+      if (other || values.share.length > 0)
+        throw new UsageError(
+          `--${other ?? "share"} is for a new cluster, and can't be used with --namespace`,
+        );
+      const { restoreIntoCluster } = await import("./restore-namespace.ts");
+      const read = () => open(source, values["s3-config"], values.files, () => {});
+      return await restoreIntoCluster(read, values, values.namespace, values["empty-volumes"]);
+    }
     const { dir, name } = await lockClusterToStart(values);
     const notes: string[] = [];
     const note = (line: string) => void notes.push(line);
