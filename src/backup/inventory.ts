@@ -28,6 +28,7 @@ import { hostPathName } from "./volume-sources.ts";
 
 const VOLUME_KEY = "persistentvolumes/";
 const NODE_KEY = "minions/";
+const NAMESPACE_KEY = "namespaces/";
 
 /** A provisioned volume that is not on this machine. */
 export interface FarVolume {
@@ -39,6 +40,8 @@ export interface FarVolume {
 
 /** What a cluster's objects name. */
 export class Survey {
+  /** The names of those that are not being deleted. */
+  readonly namespaces: string[] = [];
   readonly #dir: DataDir;
   readonly #cluster: ClusterFile;
   readonly #volumesAtStart: ReadonlySet<string>;
@@ -60,7 +63,8 @@ export class Survey {
   add(objects: readonly StoredObject[]): void {
     for (const object of objects) {
       const key = relativeKeyOf(object, storePrefixOf(this.#cluster));
-      if (!key.startsWith(VOLUME_KEY) && !key.startsWith(NODE_KEY) && !isWorkloadKey(key)) continue;
+      const isRead = [VOLUME_KEY, NODE_KEY, NAMESPACE_KEY].some((each) => key.startsWith(each));
+      if (!isRead && !isWorkloadKey(key)) continue;
       if (isEncrypted(object)) this.#encrypted.push(object);
       else this.#addOne(object);
     }
@@ -148,6 +152,9 @@ export class Survey {
       this.#volumes.set(key.slice(VOLUME_KEY.length), volume);
       if (volume && !provisionedDirectoryOf(volume, this.#cluster))
         this.#addHostPath((volume.spec.hostPath ?? volume.spec.local)?.path, true);
+    } else if (key.startsWith(NAMESPACE_KEY)) {
+      if (!decoded?.metadata?.deletionTimestamp)
+        this.namespaces.push(key.slice(NAMESPACE_KEY.length));
     } else if (key.startsWith(NODE_KEY)) {
       if (decoded?.metadata) this.#nodes.push({ metadata: decoded.metadata } as core.Node);
     } else if (decoded?.metadata) this.#addWorkload(decoded);

@@ -141,6 +141,19 @@ test("--keep keeps the backups of a lost volume, until it is back or deleted", a
   expect(await remaining(1, whole, lost, deleted)).toEqual([3]);
 });
 
+test("--keep keeps the last backups before three deletions, for 14 days", async () => {
+  const on = (day: number, namespaces: string, ...held: string[]): Partial<BackupHeader> => ({
+    takenAt: new Date(Date.UTC(2030, 0, day)).toISOString(),
+    namespaces: [...namespaces],
+    volumes: { held, absent: [], lost: [] },
+  });
+  expect(await remaining(1, on(1, "ab"), on(2, "ab"), on(3, "a"), on(15, "a"))).toEqual([2, 4]);
+  expect(await remaining(1, on(1, "a", "v"), on(2, "a"), on(14, "a"))).toEqual([1, 3]);
+  expect(await remaining(1, on(1, "ab", "v"), on(2, "a"), on(15, "a"))).toEqual([3]);
+  expect(await remaining(1, on(1, "ab", "v"), on(2, "a"), on(3, "ab", "v"))).toEqual([3]);
+  expect(await remaining(1, ...[..."abcde"].map((name) => on(1, name)))).toEqual([2, 3, 4, 5]);
+});
+
 test("--keep keeps the last backup that the kubun before an upgrade can restore", async () => {
   const by = (version: string, format: number, hasImages?: boolean) =>
     ({

@@ -114,7 +114,13 @@ export async function* readState(
     volumes: volumes ? survey.volumes(sources) : undefined,
     images: images ? survey.images(local?.references ?? []) : undefined,
   };
-  yield { ...header, hasImages: images, localImages: local?.names, ...inventory };
+  yield {
+    ...header,
+    hasImages: images,
+    localImages: local?.names,
+    namespaces: survey.namespaces,
+    ...inventory,
+  };
   yield* batches.read();
   yield* readFiles(dir.path, (name) => !hasVolumes(name) && !hasImages(name));
   yield* volumes ? readVolumes(dir, cluster, sources) : readVolumeNames(dir, cluster);

@@ -12,6 +12,9 @@ const MIN_REMAINDER = 0.1;
 /** Of a volume's earlier states that no later backup covers, these many stay, and the largest. */
 const MAX_STATES = 3;
 
+/** Milliseconds in which a deletion may turn out to be an accident. */
+const REGRET_PERIOD = 14 * 86_400_000;
+
 type Copy = Partial<SavedVolume>;
 
 /** Whether `later` is a later state of the same data. */
@@ -44,12 +47,36 @@ function describeCopy(name: string, newest: Contents, old: Contents): string {
   return `has the volume ${name} from before it ${change}`;
 }
 
+/** Names each volume with data and each namespace, as the object of a sentence. */
+const deletableIn = ({ volumes, header }: Contents): string[] => [
+  ...(header.namespaces ?? []).map((name) => `the namespace ${name}`),
+  ...[...(volumes ?? [])].flatMap(([name, { size }]) => (size === 0 ? [] : `the volume ${name}`)),
+];
+
+/** The last backups before the latest deletions, each with something that it has. */
+function lastCopiesOfDeleted(newest: Contents, others: readonly Stored[]): [Stored, string][] {
+  const seen = new Set([
+    ...deletableIn(newest),
+    ...newest.named.values().map((name) => `the volume ${name}`),
+  ]);
+  const since = Date.parse(newest.header.takenAt) - REGRET_PERIOD;
+  const copies: [Stored, string][] = [];
+  for (const old of others.filter(({ header }) => Date.parse(header.takenAt) > since)) {
+    const deleted = deletableIn(old).filter((each) => !seen.has(each));
+    if (deleted[0]) copies.push([old, deleted[0]]);
+    for (const each of deleted) seen.add(each);
+  }
+  return copies.slice(0, MAX_STATES);
+}
+
 /**
- * The backups with data that `newest` names but lacks, each with the reason. Also the last backup of
+ * The backups with data that `newest` lacks, each with the reason. Also the last backup of
  * each kubun with an earlier format, which cannot restore the newer ones.
  */
 function lastCopies(newest: Contents, others: readonly Stored[]): Map<string, string> {
   const copies = new Map<string, string>();
+  for (const [old, what] of lastCopiesOfDeleted(newest, others))
+    copies.set(old.name, `has ${what}`);
   for (const volume of newest.named)
     for (const old of lastCopiesOfVolume(volume, newest, others))
       copies.set(old.name, describeCopy(volume, newest, old));

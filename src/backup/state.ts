@@ -33,6 +33,8 @@ export interface BackupHeader {
    * directory.
    */
   volumes?: (Inventory & { lost: string[] }) | undefined;
+  /** Those that are not being deleted. Absent before format 5. */
+  namespaces?: string[];
   /** By ID and by normalized name. */
   images?: Inventory | undefined;
 }

@@ -41,7 +41,7 @@ function markOf(path: string): string | undefined {
 /** The directories in `dir` that are volumes. Hidden ones are those that a restore is writing. */
 export const volumeDirsIn = (dir: string): string[] =>
   tryReadDir(dir)
-    .filter((name) => !name.startsWith(".") && existsSync(join(dir, name)))
+    .filter((name) => !name.startsWith(".") && name !== "lost+found" && existsSync(join(dir, name)))
     .sort();
 
 function sourcesIn(dir: string, parent: string, hasMarks: boolean): VolumeSource[] {

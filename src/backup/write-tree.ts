@@ -37,6 +37,8 @@ import {
 
 const FICLONE = 0x4004_9409n;
 const DIRECTORY = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+/** Nanoseconds since the epoch, up to which every file system can store a time. */
+const MAX_COMMON_TIME = (2n ** 31n - 1n) * 10n ** 9n;
 const SET_ID_BITS = 0o6000;
 /** A disk with fewer free bytes is full, rather than a file's space for attributes. */
 const MIN_FREE_BYTES = 2 ** 20;
@@ -304,7 +306,8 @@ export class TreeWriter implements Disposable {
       !isInVolume(`${text}/`) || set("the owner", () => lchownSync(hostPath, uid, gid));
     if (kind !== "symlink")
       set("the mode", () => chmodSync(hostPath, hasOwner ? mode : mode & ~SET_ID_BITS));
-    for (const [name, value] of xattrs) {
+    // The attributes of a file may share a limit, and a large one must not cost the small ones.
+    for (const [name, value] of xattrs.toSorted((a, b) => a[1].length - b[1].length)) {
       try {
         setXattr(hostPath, name, value);
       } catch (error) {
@@ -312,7 +315,13 @@ export class TreeWriter implements Disposable {
         this.losses.addAttribute(name, path);
       }
     }
-    set("the time", () => setFileTimes(hostPath, BigInt(modified)));
+    const time = BigInt(modified);
+    const isSet = set("the time", () => setFileTimes(hostPath, time));
+    // The kernel silently moves a time into the file system's range.
+    if (isSet && (time < 0n || time > MAX_COMMON_TIME)) {
+      const error = lstatSync(hostPath).mtimeMs - Number(time) / 1e6;
+      if (Math.abs(error) > 2000) this.losses.addProperty("the time", path);
+    }
   }
 
   /** ext4 and btrfs report a full disk if a file's attributes exceed one block. */
