@@ -1,5 +1,5 @@
 // Backups on a file system with reflinks, and on one that is nearly full.
-import { expect, test } from "bun:test";
+import { expect, setSystemTime, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { mustRun } from "../platform/process.ts";
 import { lacks } from "../testing/needs.ts";
 import { leavingRoom } from "./disk-room.ts";
 import { TreeReader } from "./read-tree.ts";
-import type { FileChunk } from "./state.ts";
+import type { FileChunk, FilePart } from "./state.ts";
 import { VolumeCopy } from "./volume-copy.ts";
 import { TreeWriter } from "./write-tree.ts";
 
@@ -73,6 +73,66 @@ test.skipIf(lacks("root", "mkfs.xfs", "/dev/loop-control")).each([
   // The pause has looked at the file, twice, and its directory, and at none of the file's chunks.
   expect([read, checks]).toEqual([bytesRead, 3]);
 });
+
+/** Counts the looks at the deadline during the second pass: a few for each file, and one for each chunk. */
+function countChecks(volume: string, between: () => void): { checks: number; changes: FilePart[] } {
+  const context = { scratchDir: tmpdir(), nextId: () => 1 };
+  using copy = new VolumeCopy({ hostPath: volume, path: "node/volumes/v" }, context);
+  Array.from(copy.precopy());
+  between();
+  let checks = 0;
+  copy.capture({ time: Number.POSITIVE_INFINITY, checkDeadline: () => void checks++ });
+  return { checks, changes: [...copy.changes()].filter(({ type }) => type === "data") };
+}
+
+test.skipIf(lacks("root", "mkfs.xfs", "/dev/loop-control"))(
+  "a volume that is an XFS disk of its own is not read during the pause",
+  async () => {
+    await using held = new AsyncDisposableStack();
+    const disk = await mounted(
+      held,
+      "truncate -s 300M $0.img; mkfs.xfs -q $0.img; mount -o loop $0.img $0",
+    );
+    fs.writeFileSync(join(disk, "table"), randomBytes(16 * MIB));
+    const { checks, changes } = countChecks(disk, () =>
+      fs.appendFileSync(join(disk, "table"), "x"),
+    );
+    expect([checks, changes.length, fs.readdirSync(disk)]).toEqual([3, 1, ["table"]]);
+  },
+);
+
+test.skipIf(lacks("root"))(
+  "on an overlay, the pause reads no unchanged file, and misses no write to a mapped page",
+  async () => {
+    await using held = new AsyncDisposableStack();
+    const disk = await mounted(
+      held,
+      "mkdir $0.l $0.u $0.w; mount -t overlay -o lowerdir=$0.l,upperdir=$0.u,workdir=$0.w x $0",
+    );
+    const table = join(disk, "table");
+    fs.writeFileSync(table, randomBytes(16 * MIB));
+    const script = `const bytes = Bun.mmap(process.argv[1]);
+      for await (const line of console) console.log((bytes[0] = Number(line)));`;
+    const writer = held.use(Bun.spawn([process.execPath, "-e", script, table], { stdin: "pipe" }));
+    const output = writer.stdout.getReader();
+    const write = async (byte: number): Promise<void> => {
+      writer.stdin.write(`${byte}\n`);
+      await output.read();
+    };
+    await write(1);
+    // Longer than a tick of the kernel's clock. Then the file looks old enough to be trusted.
+    await Bun.sleep(15);
+    setSystemTime(Date.now() + 60_000);
+    held.defer(() => void setSystemTime());
+    const context = { scratchDir: tmpdir(), nextId: () => 1 };
+    using copy = new VolumeCopy({ hostPath: disk, path: "node/volumes/v" }, context);
+    Array.from(copy.precopy());
+    await write(2);
+    copy.capture({ time: Number.POSITIVE_INFINITY, checkDeadline() {} });
+    expect([...copy.changes()].at(-1)).toMatchObject({ type: "data", offset: 0 });
+    expect(countChecks(disk, () => {})).toEqual({ checks: 2, changes: [] });
+  },
+);
 
 test.skipIf(lacks("root"))(
   "a backup stops before it fills the cluster's disk, but no other",
