@@ -2,9 +2,10 @@
 import { afterEach, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { listXattrs } from "../platform/ffi.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { TreeReader } from "./read-tree.ts";
-import { type EntryContent, entryOf, type FilePart } from "./state.ts";
+import { type EntryContent, entryOf, type FileEntry, type FilePart } from "./state.ts";
 import { bytes, removeTemporaries, temporary, tree } from "./testing.ts";
 import { TreeWriter } from "./write-tree.ts";
 
@@ -47,6 +48,13 @@ test("what the file system cannot hold is named, and costs no other file", async
   expect(readFileSync(join(root, VOLUME, "last"), "utf8")).toBe("x");
   const named = notes.map((line) => /v\/(\w+)"\.$/.exec(line)![1]);
   expect(named).toEqual([long, "link", "huge", "copied", "symlink"]);
+});
+
+test("an attribute that is too large for ext4 is either set or named", async () => {
+  const large: FileEntry["xattrs"] = [["user.large", Buffer.alloc(8000, 1)]];
+  const { root, notes } = await written([{ ...(directory("d") as FileEntry), xattrs: large }]);
+  const kept = listXattrs(join(root, VOLUME, "d"));
+  expect([...kept, ...notes].filter((each) => each.includes("user.large"))).toHaveLength(1);
 });
 
 test("a path may be longer than PATH_MAX, also as a link's target", async () => {

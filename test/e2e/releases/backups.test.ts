@@ -1,4 +1,5 @@
-// A backup of every release that has the command restores, with its objects and its volume.
+// A backup of every release that has the command restores, with its objects and its volume: as a
+// whole, and as one namespace.
 //
 // @peers releases
 // @long
@@ -12,7 +13,13 @@ import { applyDatabase, askDatabase } from "../support/stateful.ts";
 
 const FIRST_WITH_BACKUPS = "81ae7b28";
 
-for (const commit of releases.slice(releases.indexOf(FIRST_WITH_BACKUPS)))
+/** 0.10.0, the last release whose backups have no index. */
+const LAST_OF_FORMAT_4 = "4705edf15";
+
+for (const commit of new Set([
+  LAST_OF_FORMAT_4,
+  ...releases.slice(releases.indexOf(FIRST_WITH_BACKUPS)),
+]))
   test.skipIf(lacks(...containers, await releaseInHistory(commit)))(
     `a backup of ${commit} restores, and its StatefulSet has its data`,
     async () => {
@@ -31,6 +38,9 @@ for (const commit of releases.slice(releases.indexOf(FIRST_WITH_BACKUPS)))
       await host.sh("kubun restore shop.backup --name shop; kubun up --name shop --detach");
       expect(await askDatabase(host)).toBe(id);
       expect(await host.sh("kubectl get secret kept -o jsonpath={.data.word}")).toBe(btoa("hello"));
+
+      await host.sh("kubectl delete statefulset,pvc --all; kubun restore shop.backup -n default");
+      expect(await askDatabase(host)).toBe(id);
     },
     300_000,
   );
