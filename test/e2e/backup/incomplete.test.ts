@@ -34,7 +34,7 @@ test.skipIf(lacks(...containers))(
       expect(await host.run(backUp)).toMatchObject({
         code: 1,
         stdout: expect.stringContaining("2 images and 0 volumes"),
-        stderr: expect.stringMatching(/^kubun: the backup lacks 1 volume .*: pvc-/m),
+        stderr: expect.stringMatching(/^kubun: the backup lacks 1 volume: pvc-.* is missing/m),
       });
     expect((await host.sh("ls backups")).trim().split("\n")).toEqual([whole, expect.any(String)]);
 
