@@ -47,6 +47,7 @@ import {
   isAllocatable,
   isForLoadBalancers,
   type Pool,
+  PoolsFullError,
   poolOf,
   reservedNetworks,
   selectsNode,
@@ -315,7 +316,7 @@ export class Ipam {
       : await this.#borrow(request, cluster, pools);
     if (borrowed) return borrowed;
     const names = pools.map(({ name }) => name).join(", ");
-    throw new Error(
+    throw new PoolsFullError(
       configuration.strictAffinity
         ? `no free block in ${names}, and strictAffinity forbids borrowing from other nodes' blocks`
         : `no free address in ${names}`,

@@ -36,6 +36,9 @@ export interface PoolRequest {
   use: AllowedUse;
 }
 
+/** The pools of a request have no address for it. */
+export class PoolsFullError extends Error {}
+
 export function poolOf({ metadata, spec }: IpPool): Pool {
   const network = parseNetwork(spec.cidr);
   return {

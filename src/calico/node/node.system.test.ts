@@ -34,8 +34,9 @@ test.skipIf(lacks("root", "ip", "ss", "nft", "unshare")).each(["bird", "vxlan"])
       "1 calico/node is not ready: BIRD is not ready: BGP not established with 192.0.2.2";
     expect(found.probes).toEqual([
       expect.stringMatching(/^1 calico\/node is not ready: Felix is not live/),
-      ...["0", "0", backend === "bird" ? noPeer : "0", "0"],
+      ...["0", "0", backend === "bird" ? noPeer : "0", "0", "0"],
     ]);
+    expect(found.fullPool).toBe("node n1 has no VXLAN tunnel: no free address in full");
     expect([found.ready, found.left, found.code]).toEqual(["ready", "0 addresses", 0]);
   },
 );

@@ -13,6 +13,7 @@ import {
   overlaps,
   parseNetwork,
 } from "../../api/rules/ip.ts";
+import { EventRecorder, referenceTo } from "../../client/events.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -36,7 +37,7 @@ import { tunnelSources, VXLAN_PORT } from "../felix/tunnels.ts";
 import { allocationsOf } from "../ipam/block.ts";
 import type { Ipam } from "../ipam/mod.ts";
 import { type IpamBlock, type IpPool, ipamBlocks, ipPools } from "../ipam/model/resources.ts";
-import { isForLoadBalancers, isOpenToPods } from "../ipam/pools.ts";
+import { isForLoadBalancers, isOpenToPods, PoolsFullError } from "../ipam/pools.ts";
 import { annotate } from "../model/annotations.ts";
 import { type FelixSpec, felixConfigurations, felixSpecFor } from "../resources/felix.ts";
 import { annotationsOf, overlayHostOf } from "./hosts.ts";
@@ -132,6 +133,7 @@ export class Overlay {
   readonly #o: OverlayOptions;
   readonly #ip = new IpRoute();
   readonly #informers: InformerFactory;
+  readonly #recorder: EventRecorder;
   readonly #tables: OverlayTables;
   readonly #wireguard: Record<Family, WireGuard>;
   readonly #abort = new AbortController();
@@ -149,7 +151,9 @@ export class Overlay {
     this.#o = options;
     this.#uplinkMtu = options.uplinkMtu ?? 1500;
     this.#tables = new OverlayTables(options.tableName);
-    const { transport, ipam, nodeName } = options;
+    const { transport, ipam, nodeName, clock, log } = options;
+    const source = { component: "calico-node", host: nodeName };
+    this.#recorder = new EventRecorder(transport, { ...source, clock, log });
     const wireguard = (family: Family) =>
       new WireGuard(family, { ...options.wireguard, transport, ipam, nodeName });
     this.#wireguard = { IPv4: wireguard("IPv4"), IPv6: wireguard("IPv6") };
@@ -206,6 +210,7 @@ export class Overlay {
     this.#abort.abort();
     await this.#informers.stop();
     await this.#resync?.stopped;
+    await this.#recorder.stop();
     this.#events?.[Symbol.dispose]();
     this.#events = undefined;
   }
@@ -366,9 +371,15 @@ export class Overlay {
     else if (this.#unusedFamilies.has(family)) return [];
     const { self, hosts } = this.#hosts(family);
     const changes: string[] = [];
-    const usesVxlan = familyPools.some(({ vxlan }) => isEncapsulationEnabled(vxlan));
+    let usesVxlan = familyPools.some(({ vxlan }) => isEncapsulationEnabled(vxlan));
     const localHost = hosts.find(({ name }) => name === nodeName);
-    if (usesVxlan && localHost) changes.push(...(await this.#syncVxlanDevice(family, localHost)));
+    try {
+      if (usesVxlan && localHost) changes.push(...(await this.#syncVxlanDevice(family, localHost)));
+    } catch (error) {
+      if (!(error instanceof PoolsFullError)) throw error;
+      this.#reportFullPools(family, error, problems);
+      usesVxlan = false;
+    }
     const ipip =
       family === "IPv4" && familyPools.some((pool) => isEncapsulationEnabled(pool.ipip))
         ? await this.#syncIpipDevice(localHost, problems)
@@ -379,7 +390,7 @@ export class Overlay {
           family,
           self: { name: nodeName, subnet: self },
           hosts,
-          pools: familyPools,
+          pools: familyPools.filter(({ vxlan }) => usesVxlan || !isEncapsulationEnabled(vxlan)),
           nodeNetworks,
           links: { uplink, vxlan: links[family], ...(ipip ? { ipip } : {}) },
         })
@@ -437,20 +448,35 @@ export class Overlay {
     return changes;
   }
 
+  #vxlanPools(family: Family): IpPool[] {
+    return this.#validPools().filter(
+      ({ spec }) =>
+        isEncapsulationEnabled(spec.vxlanMode ?? "Never") &&
+        parseNetwork(spec.cidr).family === family,
+    );
+  }
+
+  /** The node stays ready, unless a pod may get an address from such a pool without asking. */
+  #reportFullPools(family: Family, error: Error, problems: string[]): void {
+    const pools = this.#vxlanPools(family);
+    const allNodes = this.#informers.for(nodes).lister.list();
+    const message = `node ${this.#o.nodeName} has no VXLAN tunnel: ${error.message}`;
+    for (const pool of pools)
+      this.#recorder.event(referenceTo(pool, ipPools), "Warning", "NoTunnelAddress", message);
+    if (pools.some((pool) => isOpenToPods(pool, allNodes))) problems.push(message);
+  }
+
   /** Creates the VXLAN device with an address from the pool, and publishes it on the Node. */
   async #syncVxlanDevice(family: Family, localHost: OverlayHost): Promise<string[]> {
     const { ipam, nodeName, transport, links, uplink } = this.#o;
     const names = annotationsOf[family];
-    const usesVxlan = ({ spec }: IpPool): boolean =>
-      isEncapsulationEnabled(spec.vxlanMode ?? "Never") &&
-      parseNetwork(spec.cidr).family === family;
     const address = await ensureTunnelAddress(ipam, {
       family,
       node: nodeName,
       handle: `${names.handle}-${nodeName}`,
       type: family === "IPv4" ? "vxlanTunnelAddress" : "vxlanV6TunnelAddress",
       nodeLabels: this.#informers.for(nodes).lister.get(nodeName)?.metadata.labels ?? {},
-      pools: this.#validPools().filter(usesVxlan),
+      pools: this.#vxlanPools(family),
       published: localHost.vtep?.address,
     });
     const [found] = await this.#ip.list<ListedDevice>("ip", [`address show dev ${links[family]}`]);

@@ -3,13 +3,13 @@
 
 import { formatAddress } from "../../../api/rules/ip.ts";
 import { synthesizeV1Crd } from "../../../apiserver/customresources/kind/calico.ts";
-import { builtin, nodes, resource } from "../../../client/resources.ts";
+import { builtin, events, nodes, resource } from "../../../client/resources.ts";
 import { run } from "../../../platform/process.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
 import { executable } from "../../../testing/executable.ts";
 import { until, untilTrue } from "../../../testing/until.ts";
 import { Ipam } from "../../ipam/mod.ts";
-import { ipPools } from "../../ipam/model/resources.ts";
+import { ipPools, ipReservations } from "../../ipam/model/resources.ts";
 import { datastoreTransport } from "../../model/datastore-transport.ts";
 import { calicoCrds } from "../../resources/all.ts";
 import { createDefaultPools } from "../startup.ts";
@@ -132,6 +132,18 @@ const left = await untilOutput(async () => {
     !now.annotations?.["projectcalico.org/IPv4VXLANTunnelAddr"];
   return isGone ? `${(await ipam.addressesOf("vxlan-tunnel-addr-n1")).length} addresses` : "";
 });
+// A VXLAN pool that has no address for the tunnel fails alone.
+const cidr = "10.9.0.0/26";
+await api.create(ipReservations, { metadata: { name: "all" }, spec: { reservedCIDRs: [cidr] } });
+await api.create(ipPools, {
+  metadata: { name: "full" },
+  spec: { cidr, vxlanMode: "Always", assignmentMode: "Manual" },
+});
+const fullPool = await untilOutput(async () => {
+  const { items } = await resource(direct, events).list();
+  return items.find(({ reason }) => reason === "NoTunnelAddress")?.note ?? "";
+});
+probes.push(await probe("-felix-ready"));
 child.kill();
 process.stdout.write(
   JSON.stringify({
@@ -142,6 +154,7 @@ process.stdout.write(
     nat,
     ready,
     left,
+    fullPool,
     probes,
     listensForBgp,
     annotations: metadata.annotations,
