@@ -172,9 +172,11 @@ export class Blobs {
       for await (const chunk of body) await handle.appendFile(chunk);
       if (sync) await handle.sync();
     } catch (error) {
+      if (errorCode(error) !== "ENOSPC") throw error;
       // Clients begin a new upload, so this one would keep the disk full until it expires.
-      if (errorCode(error) === "ENOSPC") await rm(file);
-      throw error;
+      await rm(file);
+      // They show the message of a 4xx status only.
+      throw new RegistryError("SIZE_INVALID", "the registry's disk has no space for this blob");
     } finally {
       await handle.close();
     }

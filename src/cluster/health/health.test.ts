@@ -105,3 +105,16 @@ test("a cluster is not ready while every node waits for a cloud controller manag
   ]);
   expect(nodeProblems([waiting, node()], [])).toEqual([]);
 });
+
+test("a taint on every node that takes pods is a warning, with the command that removes it", () => {
+  const tainted = (key: string, effect: "NoSchedule" | "PreferNoSchedule" = "NoSchedule") => ({
+    ...node(),
+    spec: { taints: [{ key, effect }] },
+  });
+  expect(nodeProblems([tainted("repair")], [])).toMatchObject([
+    { code: "AllNodesTainted", remedy: expect.stringContaining(" repair-") },
+  ]);
+  expect(nodeProblems([tainted("repair"), node()], [])).toEqual([]);
+  expect(nodeProblems([tainted("repair", "PreferNoSchedule")], [])).toEqual([]);
+  expect(nodeProblems([tainted("node.kubernetes.io/not-ready")], [])).toEqual([]);
+});

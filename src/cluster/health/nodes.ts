@@ -47,6 +47,13 @@ function nodeProblem(node: core.Node, pods: readonly core.Pod[]): Problem | unde
   return isFull(node, pods) ? problem("NodeFull", name, node.status!.allocatable!.pods) : undefined;
 }
 
+/** The key of a taint that repels new pods. Those of Kubernetes have problems of their own. */
+const usersTaintOf = ({ spec }: core.Node): string | undefined =>
+  spec?.taints?.find(
+    ({ key, effect }) =>
+      effect !== "PreferNoSchedule" && !/^node\.(cloudprovider\.)?kubernetes\.io\//.test(key),
+  )?.key;
+
 export function nodeProblems(nodes: readonly core.Node[], pods: readonly core.Pod[]): Problem[] {
   const podsOn = Map.groupBy(pods, (pod) => pod.spec.nodeName);
   const problems = nodes.flatMap(
@@ -61,6 +68,8 @@ export function nodeProblems(nodes: readonly core.Node[], pods: readonly core.Po
     problems.push(
       problem(open.length > 0 ? "AllNodesFull" : "AllNodesCordoned", first.metadata.name!),
     );
+  if (open.length > 0 && open.every(usersTaintOf))
+    problems.push(problem("AllNodesTainted", open[0]!.metadata.name!, usersTaintOf(open[0]!)!));
   if (
     first &&
     nodes.every(({ spec }) => spec?.taints?.some(({ key }) => key === UNINITIALIZED_TAINT))

@@ -109,8 +109,10 @@ export const problemKinds = {
   NotTested: {
     severity: "warning",
     message: (what, why) => `${what} was not tested: ${why}`,
-    remedy: () =>
-      `see ${remedy("logs")}, and run ${remedy("doctor")} as root to check the firewall`,
+    remedy: (_, why) =>
+      why?.includes("ENOSPC")
+        ? "free some space on the disk"
+        : `see ${remedy("logs")}, and run ${remedy("doctor")} as root to check the firewall`,
   },
   AdmissionFailing: {
     severity: "warning",
@@ -412,6 +414,12 @@ export const problemKinds = {
     severity: "error",
     message: () => "every node is cordoned, so new pods stay Pending",
     remedy: (node) => `run ${remedy(`kubectl uncordon ${node}`)}`,
+  },
+  // A cluster may be reserved for pods that tolerate the taint.
+  AllNodesTainted: {
+    severity: "warning",
+    message: () => "every node is tainted, so new pods without a toleration stay Pending",
+    remedy: (node, key) => `run ${remedy(`kubectl taint node ${node} ${key}-`)}`,
   },
 } as const satisfies Record<string, ProblemKind>;
 

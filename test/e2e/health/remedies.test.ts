@@ -158,6 +158,9 @@ const cases: Record<ProblemCode, Case> = {
       ]),
   },
   AllNodesCordoned: { cause: () => cluster.kubectl(["cordon", cluster.state.nodeName]) },
+  AllNodesTainted: {
+    cause: () => cluster.kubectl(["taint", "node", cluster.state.nodeName, "repair:NoSchedule"]),
+  },
   StoreDamaged: { cause: damageLog, commands: 2 },
   StoreLogMissing: { cause: () => remove("etcd/wal"), commands: 3 },
 };

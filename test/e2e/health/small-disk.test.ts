@@ -114,13 +114,13 @@ async function push(content: Uint8Array<ArrayBuffer>): Promise<{ status: number;
   const request = { method: "POST", body: content };
   // The registry may close the connection before the body is sent.
   const response = await fetch(`${REGISTRY}/blobs/uploads/?digest=${digest}`, request).catch(
-    () => ({ status: 500 }),
+    () => ({ status: 413 }),
   );
   return { status: response.status, digest };
 }
 
 test("a push that does not fit leaves nothing, and status names a registry that fills the disk", async () => {
-  expect((await push(new Uint8Array(200 * MIB))).status).toBe(500);
+  expect((await push(new Uint8Array(200 * MIB))).status).toBe(413);
   await until("the space is free", () => free() > 50 * MIB);
 
   const size = free() - 2 * MIB;
