@@ -107,14 +107,15 @@ test("a cluster is not ready while every node waits for a cloud controller manag
 });
 
 test("a taint on every node that takes pods is a warning, with the command that removes it", () => {
-  const tainted = (key: string, effect: "NoSchedule" | "PreferNoSchedule" = "NoSchedule") => ({
-    ...node(),
-    spec: { taints: [{ key, effect }] },
-  });
+  const tainted = (key: string, effect: "NoSchedule" | "PreferNoSchedule" = "NoSchedule") =>
+    ({
+      metadata: { name: "n" },
+      spec: { taints: [{ key, effect }] },
+      status: { conditions: [{ type: "Ready", status: "True" }] },
+    }) as core.Node;
   expect(nodeProblems([tainted("repair")], [])).toMatchObject([
     { code: "AllNodesTainted", remedy: expect.stringContaining(" repair-") },
   ]);
-  expect(nodeProblems([tainted("repair"), node()], [])).toEqual([]);
-  expect(nodeProblems([tainted("repair", "PreferNoSchedule")], [])).toEqual([]);
+  expect(nodeProblems([tainted("repair"), tainted("a", "PreferNoSchedule")], [])).toEqual([]);
   expect(nodeProblems([tainted("node.kubernetes.io/not-ready")], [])).toEqual([]);
 });

@@ -11,7 +11,7 @@ export interface ProblemKind {
   preventsStart?: true;
   /** @param subject what has the problem: a file, a node or a component */
   message(subject: string, detail: string): string;
-  remedy(subject: string): string;
+  remedy(subject: string, detail: string): string;
 }
 
 const freeSpace = (): string =>
@@ -110,7 +110,7 @@ export const problemKinds = {
     severity: "warning",
     message: (what, why) => `${what} was not tested: ${why}`,
     remedy: (_, why) =>
-      why?.includes("ENOSPC")
+      why.includes("ENOSPC")
         ? "free some space on the disk"
         : `see ${remedy("logs")}, and run ${remedy("doctor")} as root to check the firewall`,
   },
@@ -438,7 +438,7 @@ export function problem(code: ProblemCode, subject: string, detail = ""): Proble
     code,
     severity: kind.severity,
     message: kind.message(subject, detail),
-    remedy: kind.remedy(subject),
+    remedy: kind.remedy(subject, detail),
   };
 }
 
