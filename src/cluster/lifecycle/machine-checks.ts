@@ -83,7 +83,7 @@ export async function checkIsolation(start: Start): Promise<void> {
 }
 
 /** The ports that the user has chosen for the registry and for port mappings. */
-export function checkHostPorts({ dir, stored, spec }: Start): void {
+export async function checkHostPorts({ dir, stored, spec }: Start): Promise<void> {
   // What is left of the cluster may hold its ports.
   const isActive = stored?.pid !== undefined;
   const ownRegistryPort = isActive && Number(readText(dir.file("registry/port")));
@@ -92,21 +92,20 @@ export function checkHostPorts({ dir, stored, spec }: Start): void {
     throw new SpecError(
       `the registry's port ${port} is in use: choose another port with {registry.port}`,
     );
-  const taken = (isActive ? [] : (spec.portMappings ?? [])).find(
-    ({ hostPort, protocol, listenAddress = "127.0.0.1" }) =>
-      hostPort &&
+  if (isActive || !spec.portMappings?.length) return;
+  const byPort = Map.groupBy(listeners(), (listener) => listener.port);
+  const taken = spec.portMappings.filter(
+    ({ hostPort = 0, protocol, listenAddress = "127.0.0.1" }) =>
       protocol !== "UDP" &&
       ["127.0.0.1", "0.0.0.0"].includes(listenAddress) &&
-      listeners().some(
-        (each) =>
-          each.port === hostPort &&
-          (listenAddress === "0.0.0.0" || conflictingListener(hostPort, [each], false)),
-      ),
+      conflictingListener(hostPort, byPort.get(hostPort) ?? [], listenAddress === "0.0.0.0"),
   );
-  if (taken)
-    throw new SpecError(
-      `{nodes.portMappings}: port ${taken.hostPort} is not open on the machine: it is in use: choose another hostPort or listenAddress`,
-    );
+  if (taken.length === 0) return;
+  const { describeListenErrors } = await import("../machine/namespaces/host-ports.ts");
+  const errors = Object.fromEntries(taken.map(({ hostPort }) => [hostPort, "EADDRINUSE"]));
+  throw new SpecError(
+    `{nodes.portMappings}: ${describeListenErrors(errors)}: choose another hostPort or listenAddress`,
+  );
 }
 
 export async function checkJoin({ stored, spec, request, joins }: Start): Promise<void> {
