@@ -52,7 +52,7 @@ export async function previewUp(
 export async function decideService(
   dir: DataDir,
   given: SpecValues,
-  isPreview: boolean,
+  { isPreview, kubeconfig }: Pick<Start, "kubeconfig"> & { isPreview: boolean },
 ): Promise<Decision> {
   const stored = dir.read();
   checkNotHalfDeleted(dir);
@@ -69,6 +69,7 @@ export async function decideService(
     spec,
     request,
     isPreview,
+    kubeconfig,
     replaced: isRunning(stored) ? stored : undefined,
   }).run();
   if (stored) decision.warnings.push(...resetLines(stored, spec));

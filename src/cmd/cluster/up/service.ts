@@ -103,7 +103,9 @@ export const decideUpService = (
       checkServiceSpec(request);
       const select = isPreview ? clusterToInspect : clusterToStart;
       const { dir, name } = select({ name: request.name, "data-dir": dataDir.path });
-      return decideService(dir, withName(request, name), isPreview);
+      const file = flagSource.given.has("kubeconfig") && String(flagSource.values.kubeconfig);
+      const kubeconfig = file ? resolve(workingDirOf("up"), file) : undefined;
+      return decideService(dir, withName(request, name), { isPreview, kubeconfig });
     },
     workingDirOf("up"),
   );

@@ -98,7 +98,10 @@ export const cases: Record<CheckName, readonly Case[]> = {
       flags: "--owner 1:1",
       refusal: /--owner needs root/,
       remedy: {
-        words: [/use sudo with another --name/, "kubun up --name other --detach --owner 1:1"],
+        words: [
+          /use sudo with another --name/,
+          "kubun up --name other --detach --owner 1:1; kubun down --name other --purge",
+        ],
       },
     },
   ],
@@ -139,7 +142,7 @@ export const cases: Record<CheckName, readonly Case[]> = {
       refuses: clusters,
       flags: "--kubernetes-version 1.33",
       refusal: /1\.33/,
-      remedy: { words: [/downgrade|older/, ""] },
+      remedy: { words: [/downgrade|older|leave the flag out/, ""] },
     },
   ],
   settings: [
@@ -200,7 +203,10 @@ export const cases: Record<CheckName, readonly Case[]> = {
       flags: "--allow-from 198.19.0.0/24",
       refusal: /--allow-from needs root/,
       remedy: {
-        words: [/needs root/, "kubun up --name other --detach --allow-from 198.19.0.0/24"],
+        words: [
+          /needs root/,
+          "kubun up --name other --detach --allow-from 198.19.0.0/24; kubun down --name other --purge",
+        ],
       },
     },
   ],

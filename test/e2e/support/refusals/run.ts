@@ -68,14 +68,15 @@ export async function runCase(
   if (each.fault) await site.asRoot(each.fault);
   if (!isRefused) return await expectStart(site);
 
-  const record = await site.asRoot("cat $DIR/cluster.json");
+  const readRecord = async () => JSON.parse(await site.asRoot("cat $DIR/cluster.json"));
+  const record = await readRecord();
   const preview = await expectPreviewsFail(site, each);
   const { code, stdout } = await site.run(inEnvironment(site.way.start), each.flags);
   expect(stdout).toMatch(each.refusal);
   if (each.startsAnyway) expect(code, stdout).not.toBe(0);
   else {
     expect(code, stdout).toBe(2);
-    expect(await site.asRoot("cat $DIR/cluster.json")).toBe(record);
+    expect(await readRecord()).toEqual(record);
   }
   await expectStart(site, await follow(site, each.remedy, each.startsAnyway ? preview : stdout));
 }
