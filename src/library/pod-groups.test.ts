@@ -15,7 +15,6 @@ const GROUP = "scheduling.k8s.io/v1beta1/PodGroup";
 async function start(): Promise<Cluster> {
   const cluster = await Cluster.start({
     featureGates: { GenericWorkload: true },
-    apiServerArgs: ["runtime-config=scheduling.k8s.io/v1beta1=true"],
     nodes: 2,
     simulated: true,
   });

@@ -15,7 +15,6 @@ function stateOf(group: scheduling.PodGroup): string {
 
 export const podGroup: Rules<scheduling.PodGroup> = {
   gate: "GenericWorkload",
-  beta: { deprecatedSince: "1.40" },
   unconditionalUpdate: false,
   allowUnqualifiedFinalizers: false,
   statusUpdatePreserves: "allMetadata",

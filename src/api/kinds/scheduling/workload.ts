@@ -51,7 +51,6 @@ function validateTemplates(templates: Templates, old: Templates | undefined, err
 
 export const workload: Rules<scheduling.Workload> = {
   gate: "GenericWorkload",
-  beta: { deprecatedSince: "1.40" },
   unconditionalUpdate: false,
   validate({ spec = {} }, errors, old) {
     const { controllerRef } = spec;
