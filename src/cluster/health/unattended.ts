@@ -28,10 +28,11 @@ async function findNeglected(
   return (await pollUntil(hasProgressed, options)) ? undefined : keys[0];
 }
 
-/** A scheduler leaves no trace on a pod while it waits for the pod's volumes or devices. */
+/** A scheduler leaves no trace on a pod while it waits for the pod's volumes, devices or group. */
 const isUntried = (pod: core.Pod): boolean =>
   !condition(pod, "PodScheduled") &&
   !pod.metadata.deletionTimestamp &&
+  !pod.spec.schedulingGroup &&
   !pod.spec.resourceClaims?.length &&
   !pod.spec.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral);
 
