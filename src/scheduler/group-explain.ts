@@ -2,7 +2,7 @@
 import type * as core from "../api/gen/core/v1.ts";
 import type * as scheduling from "../api/gen/scheduling/v1beta1.ts";
 import { condition } from "../api/rules/conditions.ts";
-import { groupKeyOf, INITIALLY_SCHEDULED, minCountOf } from "../api/rules/pod-groups.ts";
+import { groupKeyOf, minCountOf } from "../api/rules/pod-groups.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import type { Lister } from "../client/store.ts";
 import type { Cache } from "./cache.ts";
@@ -38,10 +38,8 @@ export function groupWait(
   });
   if (failures.length === 0) return undefined;
   const unfit = failures.find(({ message }) => message.startsWith("0/"));
-  const { status, message } = condition(group, INITIALLY_SCHEDULED) ?? {};
   return [
     `the PodGroup ${key} needs room for ${needed} pods at once`,
-    ...(status === "False" ? [message] : []),
     ...(unfit ? [`after the pods before it, ${unfit.name} finds ${unfit.message}`] : []),
   ].join("; ");
 }

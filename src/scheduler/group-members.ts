@@ -46,6 +46,15 @@ export class GroupMembers {
     return [...this.podKeys(key)].flatMap((pod) => this.#cache.placement(pod) ?? []);
   }
 
+  /** The gangs that have some of their pods on nodes, but not enough. */
+  partlyPlaced(): string[] {
+    return [...this.#members.keys()].filter((key) => {
+      const group = this.group(key);
+      const { length } = this.placed(key);
+      return group && length > 0 && length < minCountOf(group);
+    });
+  }
+
   /** What must appear before the group is tried, if anything. */
   missing(key: string): string | undefined {
     const group = this.group(key);

@@ -6,6 +6,7 @@ import type { PodFootprint } from "./pod-info.ts";
 import { fits, type OtherFilters } from "./preemption.ts";
 import type { Topology } from "./topology.ts";
 import {
+  inSparingOrder,
   isTerminatingByPreemption,
   type Victim,
   type VictimsOf,
@@ -69,12 +70,36 @@ function assignmentTest(
   };
 }
 
+/** Returns a trial that has ended, and has left the cache as it was. */
+function tryAgain(context: PreemptionContext, members: readonly Member[], quorum: Quorum): Trial {
+  const { algorithm } = context;
+  using trial = new Trial(context, members, quorum);
+  for (let member = trial.next; member; member = trial.next) {
+    member.run &&= algorithm.filterAgain(member.info, member.run);
+    if (member.run || !algorithm.needsPlugins(member.info)) trial.advance();
+    else trial.reject("", "a plugin has rejected the pod");
+  }
+  return trial;
+}
+
+/** Searches from 1 to `max`, which is enough. It tries small numbers first, which cost least. */
+function smallestEnough(max: number, isEnough: (count: number) => boolean): number {
+  let tooFew = 0;
+  let enough = max;
+  while (enough - tooFew > 1) {
+    const count = Math.min(2 * tooFew + 1, (tooFew + enough) >> 1);
+    if (isEnough(count)) enough = count;
+    else tooFew = count;
+  }
+  return enough;
+}
+
 export function preemptForGroup(
   context: PreemptionContext,
   members: readonly Member[],
   quorum: Quorum,
 ): GroupPreemption {
-  const { cache, algorithm, victimsOf, budgets } = context;
+  const { cache, victimsOf, budgets } = context;
   const { priority, pod } = members[0]!.info;
   if (pod.spec.preemptionPolicy === "Never")
     return { message: "not eligible due to preemptionPolicy=Never." };
@@ -100,15 +125,22 @@ export function preemptForGroup(
   if (potential.length === 0)
     return { message: "No preemption victims found for incoming preemptor" };
 
-  using without = new WithoutVictims(cache, potential);
-  using trial = new Trial(context, members, quorum);
-  for (let member = trial.next; member; member = trial.next) {
-    member.run &&= algorithm.filterAgain(member.info, member.run);
-    if (member.run || !algorithm.needsPlugins(member.info)) trial.advance();
-    else trial.reject("", "a plugin has rejected the pod");
-  }
-  if (trial.refusal) return { message: trial.refusal };
-  trial[Symbol.dispose]();
+  const order = inSparingOrder(potential, budgets());
+  const withoutLast = (count: number): Trial => {
+    using _ = new WithoutVictims(cache, order.slice(-count));
+    return tryAgain(context, members, quorum);
+  };
+  const best = withoutLast(order.length);
+  if (best.refusal) return { message: best.refusal };
+  // Upstream keeps that placement, which spreads over the emptied cluster and has needless victims.
+  let trial = best;
+  const count = smallestEnough(order.length, (n) => {
+    const next = withoutLast(n);
+    const isEnough = !next.refusal && next.placed.size >= best.placed.size;
+    if (isEnough) trial = next;
+    return isEnough;
+  });
+  using without = new WithoutVictims(cache, order.slice(-count));
   const { victims } = without.reprieve(budgets(), assignmentTest(context, trial.placed));
   return {
     message: `found a placement for podgroup, preempting ${victims.length} victims`,

@@ -109,6 +109,18 @@ export class GroupScheduler {
     return taken && (() => this.#schedule(key, taken));
   }
 
+  /**
+   * Completes the gangs whose bindings an earlier scheduler has begun, before other pods take their
+   * room. Call it before the first cycle.
+   */
+  async finishInterrupted(): Promise<void> {
+    const { members, queue, clock } = this.#o;
+    for (const key of members.partlyPlaced()) {
+      const pending = [...members.podKeys(key)].find((pod) => queue.get(pod));
+      if (pending) await this.cycleOf(queue.take(pending, clock.elapsed()))?.();
+    }
+  }
+
   /** Yields only to plugins and extenders. */
   async #schedule(key: string, taken: readonly QueuedPodInfo[]): Promise<void> {
     const { members: groups, nominator, results, statuses } = this.#o;

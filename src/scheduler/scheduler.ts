@@ -293,6 +293,7 @@ export class Scheduler implements Component {
     this.#removeHandlers.push(...this.#volumeBinding.addEventHandlers());
     if (this.#ownsInformers) this.#informers.start();
     await this.#sources.synced();
+    if (this.#groups) await this.#groups.finishInterrupted();
     this.#ready = true;
     this.#wake();
   }

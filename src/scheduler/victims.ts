@@ -63,6 +63,26 @@ function filterPodsWithPdbViolation(
   return found;
 }
 
+/** @param victims the most important first */
+function sparing(
+  victims: readonly Victim[],
+  budgets: readonly policyV1.PodDisruptionBudget[],
+): { order: Victim[]; violating: Set<PlacedPod> } {
+  const violating = filterPodsWithPdbViolation(
+    victims.flatMap(({ pods }) => pods),
+    budgets,
+  );
+  const isProtected = ({ pods }: Victim): boolean => pods.some((pod) => violating.has(pod));
+  const others = victims.filter((victim) => !isProtected(victim));
+  return { order: [...victims.filter(isProtected), ...others], violating };
+}
+
+/** First those that a PodDisruptionBudget protects, and the least important last. */
+export const inSparingOrder = (
+  victims: readonly Victim[],
+  budgets: readonly policyV1.PodDisruptionBudget[],
+): Victim[] => sparing(victims.toSorted(byImportance), budgets).order;
+
 export interface Eviction {
   /** The pods to preempt, the most important first. */
   victims: PodFootprint[];
@@ -91,13 +111,8 @@ export class WithoutVictims implements Disposable {
     budgets: readonly policyV1.PodDisruptionBudget[],
     fitsBeside: (victim: Victim) => boolean,
   ): Eviction {
-    const violating = filterPodsWithPdbViolation(
-      this.#victims.flatMap(({ pods }) => pods),
-      budgets,
-    );
-    const isProtected = ({ pods }: Victim): boolean => pods.some((pod) => violating.has(pod));
-    const others = this.#victims.filter((victim) => !isProtected(victim));
-    for (const victim of [...this.#victims.filter(isProtected), ...others]) {
+    const { order, violating } = sparing(this.#victims, budgets);
+    for (const victim of order) {
       this.#simulate(victim, 1);
       if (!fitsBeside(victim)) this.#simulate(victim, -1);
     }
