@@ -84,7 +84,7 @@ test("a webhook in simulated pods fails as its failurePolicy says, and the error
   await using cluster = await Cluster.start({ nodes: 1, simulated: true });
   const create = await installWebhook(cluster);
   expect((await (await create()).json()).message).toMatch(
-    /failed calling webhook "addon.example.com".*--skip-simulated-webhooks/,
+    /failed calling webhook "addon.example.com".*kubectl annotate node simulated-0 /,
   );
 });
 

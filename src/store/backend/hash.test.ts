@@ -134,9 +134,8 @@ test("defragmentation frees the disk space of compacted history", async () => {
   expect(Number(after.dbSizeInUse)).toBeLessThan(2_000_000);
   expect(used()).toBeGreaterThan(50_000_000);
   await api.defragment({});
-  // The limit allows for the remaining key-value pair, the current WAL segment and the preallocated
-  // one.
-  expect(used()).toBeLessThan(36_000_000);
+  // The limit allows for the current WAL segment, the spare one, and a snapshot of 2.5 MB.
+  expect(used()).toBeLessThan(2 * 2 ** 24 + 2_600_000);
   expect((await client.range(bytes("k"))).kvs[0]!.value.length).toBe(1_250_000);
 });
 
