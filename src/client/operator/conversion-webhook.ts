@@ -1,11 +1,17 @@
 // Answers ConversionReviews. One that fails would fail every list of its kind, so an object that
 // cannot be converted gets a stand-in with a label, which protection.ts keeps from being stored.
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
-import { versionsOf } from "../custom-resource.ts";
+import { type CustomResource, versionsOf } from "../custom-resource.ts";
 import type { Webhook } from "../installation.ts";
 import type { Collection } from "../resources.ts";
 import { ConversionError, convertedTo, type Resource } from "./conversion.ts";
-import { STAND_IN_LABEL, type StandIn, standInOf, standInProblemOf } from "./layout.ts";
+import {
+  STAND_IN_LABEL,
+  type StandIn,
+  standInOf,
+  standInProblemOf,
+  storageVersionOf,
+} from "./layout.ts";
 import { smallestValueOf } from "./sample-values.ts";
 
 interface ConversionReview {
@@ -32,6 +38,7 @@ export const conversionWebhook =
   (of: Collection, onFailure: (object: KubeObject, error: Error) => void): Webhook =>
   async (review) => {
     const { uid, desiredAPIVersion, objects } = (review as ConversionReview).request;
+    const storage = `${of.group}/${storageVersionOf(of as CustomResource<KubeObject>)}`;
     const convert = (object: Resource): Resource => {
       // Server-side apply would take its missing fields for removed ones. A deletion must go on.
       if (standInOf(object) && !object.metadata.deletionTimestamp)
@@ -41,6 +48,9 @@ export const conversionWebhook =
       } catch (error) {
         onFailure(object, error as Error);
         if (!(error instanceof ConversionError)) throw error;
+        // This is the write of a deletion, after which `finalize` would see the stand-in.
+        if (error.readable && object.metadata.deletionTimestamp && desiredAPIVersion === storage)
+          throw error;
         return standInFor(of, object, desiredAPIVersion, error);
       }
     };

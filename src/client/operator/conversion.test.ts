@@ -373,3 +373,36 @@ test("checkConversions asks for examples of a pattern that it cannot meet", asyn
     "an example of v2 is invalid",
   );
 });
+
+test("the hidden entries of a map stay if a client leaves out the map that it sees as empty", () => {
+  const entries = (env: Any, change: (entry: Any) => Any): Any =>
+    env &&
+    Object.fromEntries(
+      Object.entries(env)
+        .map(([name, entry]) => [name, change(entry)])
+        .filter(([, entry]) => entry !== undefined),
+    );
+  const of = versioned(
+    z.object({ port: number, env: z.record(z.string(), z.string()).optional() }),
+    z.object({
+      port: number,
+      env: z.record(z.string(), z.object({ value: text, secret: text })).optional(),
+    }),
+    ({ port, env }) => ({ port, env: entries(env, (value) => ({ value })) }),
+    ({ port, env }) => ({ port, env: entries(env, ({ value }) => value) }),
+  );
+  const env = { S: { secret: "s" } };
+  for (const before of [env, { ...env, A: { value: "a" } }])
+    expect(afterEdit(of, { port: 1, env: before }, { port: 2 })).toEqual({ port: 2, env });
+});
+
+test("a deletion does not store an object without the fields that the storage version cannot keep", async () => {
+  const deletionTimestamp = "2027-01-01T00:00:00Z";
+  const objects = [objectOf(V2, { env: { large: "x".repeat(300_000) } }, { deletionTimestamp })];
+  const statusWith = async (storage: string): Promise<string> => {
+    const webhook: Any = conversionWebhook(sitesStoredAs(storage), () => {});
+    const { response } = await webhook({ request: { uid: "u", desiredAPIVersion: V1, objects } });
+    return response.result.status;
+  };
+  expect([await statusWith("v1"), await statusWith("v2")]).toEqual(["Failure", "Success"]);
+});

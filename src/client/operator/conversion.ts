@@ -2,7 +2,9 @@
 // express is kept in an annotation, so that a client of that version does not erase it.
 
 import { deepEqual, isObject } from "../../api/equal.ts";
+import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
+import { fieldSchemaOf, itemsOf } from "../../api/structural/fields.ts";
 import { MAX_ANNOTATIONS_BYTES } from "../../api/validation/meta.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { type Convert, type Version, versionsOf } from "../custom-resource.ts";
@@ -65,6 +67,11 @@ class Direction {
     ];
   }
 
+  /** Equal for results that say the same. */
+  meaningOf(content: Content): unknown {
+    return withoutEmpties(content, this.#leg.to.schema);
+  }
+
   #converted(content: Content): Content {
     const first = completed(content, this.#leg.from.schema, 0) as Content;
     if (deepEqual(first, content)) return this.#call(content);
@@ -101,23 +108,28 @@ class Direction {
   }
 }
 
-/** A list that is filtered to nothing says the same as none. */
-function withoutEmptyLists(value: unknown): unknown {
-  if (Array.isArray(value)) return value.length > 0 ? value.map(withoutEmptyLists) : undefined;
+/** A list or map that is filtered to nothing says the same as none. */
+function withoutEmpties(value: unknown, schema: JSONSchemaProps | undefined): unknown {
+  if (Array.isArray(value))
+    return value.length > 0
+      ? value.map((item) => withoutEmpties(item, itemsOf(schema)))
+      : undefined;
   if (!isObject(value)) return value;
+  const members = Object.entries(value);
+  if (members.length === 0 && schema?.additionalProperties) return undefined;
   return Object.fromEntries(
-    Object.entries(value).map(([name, member]) => [name, withoutEmptyLists(member)]),
+    members.map(([name, member]) => [name, withoutEmpties(member, fieldSchemaOf(schema, name))]),
   );
 }
 
 function judgeOf(content: Content, result: Content, there: Direction, back: Direction): Judge {
-  const views = [content, back.apply(result)].map(withoutEmptyLists);
+  const views = [content, back.apply(result)].map((view) => back.meaningOf(view));
   const known = new Set(there.problemsOf(result));
   return {
     roundTrip: (candidate) => there.apply(back.apply(there.normalized(candidate))),
     showsEdit(candidate) {
       try {
-        const view = withoutEmptyLists(back.apply(there.normalized(candidate)));
+        const view = back.meaningOf(back.apply(there.normalized(candidate)));
         return views.some((each) => deepEqual(each, view));
       } catch {
         // The function has refused this mixture, and another may do.
