@@ -3,6 +3,7 @@ import type { TestApiServer } from "../../../testing/api-server.ts";
 import { fetchFrom, startPageCluster } from "../../testing/page-client.ts";
 import { backend } from "../model/backend.ts";
 import type { Kind } from "../model/kind.ts";
+import { LAST_APPLIED } from "../model/overlay.ts";
 import { type CreateResult, createAll } from "./create.ts";
 import { discover } from "./discover.ts";
 import { EditError, reviewEdit, yamlOf } from "./edit.ts";
@@ -61,6 +62,8 @@ test.each([
   ["ports: [{containerPort: 99999999999}]", "is too large; write a number up to 2147483647"],
   ["command: [sleep, 60]", 'command[1]: must be a string; write "60"'],
   ["command: sleep", 'command: must be a list; write ["sleep"]'],
+  ["args: --port 80", 'args: must be a list; write ["--port", "80"]'],
+  ['livenessProbe: {httpGet: {port: "80"}}', "port: is read as a name; write 80 without quotes"],
   ['stdin: "true"', "stdin: must be a boolean; write true without quotes"],
   ["resources: [a]", "resources: must be a map"],
   ["livenessProbe: {httpGet: {port: 1.5}}", "port: write a whole number or a string"],
@@ -129,10 +132,7 @@ test.each([
   ],
   ["a Job, whose selector is generated", job],
   ["a pod, to which admission adds", v1("Pod", "p", pod)],
-  [
-    "an object that the text has twice",
-    `${v1("ConfigMap", "dup", "data: {a: b}")}---\n${v1("ConfigMap", "dup")}`,
-  ],
+  ["an identical copy of an object", `${v1("ConfigMap", "dup")}---\n${v1("ConfigMap", "dup")}`],
   [
     "nulls",
     v1(
@@ -264,6 +264,31 @@ test("a misspelled namespace stores nothing of the text", async () => {
   );
   expect(linesOf(problems)).toEqual(['7: namespaces "blgo" not found']);
   expect((await s.call("GET", "/api/v1/namespaces/blog")).code).toBe(404);
+});
+
+test("an object that the text has twice waits for a confirmation", async () => {
+  const text = ["a", "b"].map((key) => v1("ConfigMap", "two", `data: {${key}: x}`)).join("---\n");
+  expect(linesOf((await check(text)).review?.cautions)).toEqual([
+    expect.stringContaining("3: ConfigMap two in default is repeated at line 8"),
+  ]);
+});
+
+test("an invalid object in a new namespace stores nothing of the text", async () => {
+  const service = v1("Service", "s, namespace: q", "spec: {ports: [{port: 99999}]}");
+  const { problems } = await check(`${v1("Namespace", "q")}---\n${service}`);
+  expect(linesOf(problems)[0]).toStartWith("9: spec.ports[0].port");
+  expect((await s.call("GET", "/api/v1/namespaces/q")).code).toBe(404);
+});
+
+test("kubectl's record of the last apply follows the text, if that differs", async () => {
+  const metadata = { name: "la", namespace: "default", annotations: {} };
+  const first = { apiVersion: "v1", data: { a: "x" }, kind: "ConfigMap", metadata };
+  const annotations = { [LAST_APPLIED]: `${JSON.stringify(first)}\n` };
+  await s.call("POST", `${CORE}/configmaps`, { ...first, metadata: { name: "la", annotations } });
+  expect((await check(v1("ConfigMap", "la", "data: {a: x}"))).review).toBeUndefined();
+  await apply(v1("ConfigMap", "la", "data: {a: x, debug: z}"));
+  const record = (await read(`${CORE}/configmaps/la`)).metadata.annotations[LAST_APPLIED];
+  expect(JSON.parse(record)).toEqual({ ...first, data: { a: "x", debug: "z" } });
 });
 
 test("a node port moves from one Service to another", async () => {

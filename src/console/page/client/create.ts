@@ -1,5 +1,6 @@
 // Stores a text with any number of objects: it checks all, has the user review what changes, and
 // then sends them. Import it lazily, as it needs the YAML parser.
+import { deepEqual } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { plural } from "../../../platform/plural.ts";
 import { type Kind, kindOf } from "../model/kind.ts";
@@ -59,6 +60,8 @@ export interface CreateOptions extends Progress {
 /** The result of a manifest's check. */
 interface Step {
   manifest: Manifest;
+  /** Earlier versions of the same object in the text. */
+  dropped: readonly Manifest[];
   before?: KubeObject | undefined;
   /** Set if there is a `before`. */
   after?: KubeObject | undefined;
@@ -86,6 +89,18 @@ function mayDepend({ apiVersion }: Manifest, error: ApiError, earlier: readonly 
   return error.code === 403 && changed.length > 0;
 }
 
+/** Finds the invalid fields of an object whose namespace does not exist yet. It vouches for nothing. */
+async function validateElsewhere({ kind, manifest }: Target): Promise<void> {
+  const namespace = "default";
+  const object = { ...manifest.object, metadata: { ...manifest.object.metadata, namespace } };
+  await storeObject({ kind, namespace, manifest: { ...manifest, object } }, undefined, true).catch(
+    (error: ApiError) => {
+      const isInvalid = error.code === 422 && error.causes.some(({ field }) => field);
+      if (isInvalid && !error.message.includes("already allocated")) throw error;
+    },
+  );
+}
+
 class TextWriter {
   #kinds: readonly Kind[];
   readonly #namespace: string;
@@ -99,13 +114,16 @@ class TextWriter {
     // The page polls discovery infrequently, so it may not know a new CRD yet.
     if (!all.every((manifest) => kindOf(this.#kinds, manifest))) this.#kinds = await discover();
     // Of an object that the text has twice, the last version counts.
-    const distinct = new Map(
-      all.map((manifest) => [
-        manifest.name ? `${manifest.apiVersion} ${this.titleOf(manifest)}` : manifest,
-        { manifest },
-      ]),
+    const same = Map.groupBy(all, (manifest) =>
+      manifest.name ? `${manifest.apiVersion} ${this.titleOf(manifest)}` : manifest,
     );
-    const steps: Step[] = [...distinct.values()];
+    const steps = Array.from(same.values(), (versions): Step => {
+      const manifest = versions.at(-1)!;
+      return {
+        manifest,
+        dropped: versions.filter(({ object }) => !deepEqual(object, manifest.object)),
+      };
+    });
     const result = await this.#forEach("Checking", steps, progress, async (step, index) => {
       try {
         const target = this.#targetOf(step.manifest);
@@ -116,6 +134,8 @@ class TextWriter {
         const earlier = steps.slice(0, index);
         if (isOutage(error as ApiError) || !mayDepend(step.manifest, error as ApiError, earlier))
           throw error;
+        if ((error as ApiError).message.startsWith("namespaces "))
+          await validateElsewhere(this.#targetOf(step.manifest));
       }
     });
     return result.problems.length > 0 || result.interruption ? result : steps;
@@ -129,6 +149,7 @@ class TextWriter {
       const { after } = await storeObject(target, before, false).catch((error: ApiError) => {
         if (error.reason === "AlreadyExists")
           error.message += " since the check. Apply again to review the change.";
+        if (before && error.code === 404) error.message += " any more. Apply again to create it.";
         throw error;
       });
       const deletion = after.metadata.deletionTimestamp && pendingOf(target.kind.id, after);
@@ -143,9 +164,14 @@ class TextWriter {
   }
 
   /** What the user may not expect, although the server accepts it. */
-  cautionsOf({ manifest, before }: Step, steps: readonly Step[]): Problem[] {
+  cautionsOf({ manifest, dropped, before }: Step, steps: readonly Step[]): Problem[] {
     const { lineOf } = manifest;
     const cautions = unencodedValues(manifest, before);
+    for (const earlier of dropped)
+      cautions.push({
+        line: earlier.lineOf("metadata.name"),
+        message: `${this.titleOf(manifest)} is repeated at line ${lineOf("metadata.name")}; only the last one is stored.`,
+      });
     const { kept = [] } = before ? overlayOf(this.#targetOf(manifest), before) : {};
     for (const { field, manager } of kept)
       cautions.push({

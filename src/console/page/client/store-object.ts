@@ -1,10 +1,12 @@
 // Stores one manifest. Its dry run and its write are the same request.
+import { jsonSerializer } from "../../../api/codec/serializer.ts";
 import { deepEqual } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type Kind, pathOf } from "../model/kind.ts";
 import type { Manifest } from "../model/manifests.ts";
 import { differences, mergePatch } from "../model/merge.ts";
-import { overlay } from "../model/overlay.ts";
+import { LAST_APPLIED, overlay } from "../model/overlay.ts";
+import { withoutStringData } from "../model/secret-text.ts";
 import { type ApiError, getJson } from "./api.ts";
 import { objectOf, textQuery } from "./edit.ts";
 import { refuseChanges, write } from "./write.ts";
@@ -26,8 +28,30 @@ export async function readObject(target: Target): Promise<KubeObject | undefined
 }
 
 /** What an existing object is to become. */
-export const overlayOf = ({ kind, manifest }: Target, live: KubeObject) =>
-  overlay(live, objectOf(kind, manifest, live));
+export function overlayOf({ kind, manifest, namespace }: Target, live: KubeObject) {
+  const result = overlay(live, objectOf(kind, manifest, live));
+  const recorded = live.metadata.annotations?.[LAST_APPLIED];
+  if (!recorded) return result;
+  // The next `kubectl apply` removes only the fields that this annotation has.
+  const text = objectOf(kind, manifest);
+  const { [LAST_APPLIED]: _, ...own } = text.metadata.annotations ?? {};
+  const applied = { ...text, metadata: { ...text.metadata, namespace, annotations: own } };
+  const record = isRecordOf(applied, recorded) ? recorded : jsonSerializer.encodeObject(applied);
+  const { metadata } = result.object;
+  const annotations = { ...metadata.annotations, [LAST_APPLIED]: record };
+  return { ...result, object: { ...result.object, metadata: { ...metadata, annotations } } };
+}
+
+function isRecordOf(object: KubeObject, json: string): boolean {
+  try {
+    const recorded = withoutStringData(jsonSerializer.decodeObject(json).value as KubeObject);
+    const metadata = { ...recorded.metadata, creationTimestamp: undefined };
+    return deepEqual({ ...recorded, metadata }, object);
+  } catch {
+    // Any client may write anything into the annotation.
+    return false;
+  }
+}
 
 export interface Written {
   before?: KubeObject | undefined;

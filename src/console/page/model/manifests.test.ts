@@ -66,3 +66,8 @@ test("a document that is not an object, or not YAML, is a problem at its line", 
 test("Warning headers are split and unquoted", () => {
   expect(parseWarnings('299 - "a, \\"b\\"", 299 - "caf\u00c3\u00a9"')).toEqual(['a, "b"', "café"]);
 });
+
+test("a Secret's key has its line under stringData too", () => {
+  const [secret] = parseManifests("data:\n  a: YQ==\nstringData:\n  b: c\n").manifests;
+  expect(["data.a", "data.b", "data[b]"].map(secret!.lineOf)).toEqual([2, 4, 4]);
+});

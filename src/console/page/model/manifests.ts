@@ -64,6 +64,11 @@ function manifestsOf(
       ),
     );
   const metadata = isObject(object.metadata) ? object.metadata : {};
+  // The server has a Secret's values only under `data`.
+  const writtenAs = (path: string): string => {
+    const key = /^data(?:\.(.*)|\[(.*)\])$/.exec(path)?.slice(1).join("") ?? "";
+    return isObject(object.stringData) && key in object.stringData ? `stringData.${key}` : path;
+  };
   return [
     {
       apiVersion,
@@ -71,7 +76,7 @@ function manifestsOf(
       namespace: String(metadata.namespace ?? ""),
       name: String(metadata.name ?? ""),
       object: object as unknown as KubeObject,
-      lineOf: (path) => find(`.${path}`).line,
+      lineOf: (path) => find(`.${writtenAs(path)}`).line,
       sourceOf: (path) => find(`.${path}`).source,
     },
   ];

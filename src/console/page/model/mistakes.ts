@@ -45,6 +45,8 @@ function mistakeOf(schema: Schema, value: unknown, source: string): string | und
     return isNumber(value) || (typeof value === "string" && isQuantity(value.trim()))
       ? undefined
       : `${isScalar ? source : "this"} is not a quantity; ${quantityAdvice(source)}`;
+  if (format === "int-or-string" && typeof value === "string" && /^\d+$/.test(value))
+    return `is read as a name; write ${value} without quotes`;
   if (format === "int-or-string")
     return typeof value === "string" || isInteger(value)
       ? undefined
@@ -52,7 +54,7 @@ function mistakeOf(schema: Schema, value: unknown, source: string): string | und
   if (type === "object" && !isObject(value))
     return `must be a map; write lines of KEY: VALUE below it${isScalar ? "" : ", without dashes"}`;
   if (type === "array" && !Array.isArray(value))
-    return `must be a list; write ${isScalar ? `[${JSON.stringify(source)}]` : 'a "- " before each item'}`;
+    return `must be a list; write ${isScalar ? JSON.stringify(source.split(/\s+/)).replaceAll('","', '", "') : 'a "- " before each item, as in "- name: NAME"'}`;
   if (type === "boolean" && typeof value !== "boolean")
     return `must be a boolean; ${unquoted(/^(true|false)$/, "true or false")}`;
   if (type === "number" && !isNumber(value))

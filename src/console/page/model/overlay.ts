@@ -31,7 +31,7 @@ export const TOOL = /^(kubectl|kubun-console|helm|k9s|Mozilla)/i;
 /** Those that write whole manifests, unlike `kubectl label` or `kubectl rollout restart`. */
 const MANIFEST_TOOL = /^(kubun-console|helm|kubectl(-client-side-apply|-create|-replace|-edit)?)$/;
 
-const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+export const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 /** The server fills each of these from another field, whose manager is the one that counts. */
 const filledFrom = new Map([
   ["data", "stringData"],

@@ -488,3 +488,8 @@ test.each([
     text ? [["bad", expect.stringContaining(text)]] : [],
   );
 });
+
+test("the only pod's failing probe is a failure without an Event too", () => {
+  const objects = app("a", probed, podStatus(runningSince(100)), 1);
+  expect(causesOf(diagnose(snapshotOf(objects))).map(({ tone }) => tone)).toEqual(["bad"]);
+});

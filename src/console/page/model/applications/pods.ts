@@ -59,7 +59,7 @@ export function podProblem(context: Context, pod: core.Pod): Finding | undefined
     return { tone: label === "SchedulingGated" ? "busy" : "bad", label, message };
   }
   const warnings = context.eventsOf(pod).filter(({ reason }) => reason !== "FailedScheduling");
-  const hasFailed = health.tone === "bad" || warnings.length > 0;
+  const hasFailed = health.tone === "bad" || label === "Not ready" || warnings.length > 0;
   const [failure] = containerFailures(pod, now);
   const init = pod.status?.initContainerStatuses?.findLast(({ state }) => state?.running);
   if (!failure && init && label.startsWith("Init:"))
