@@ -38,7 +38,8 @@ export class LegacyChain {
     const program = findProgram(family);
     if (!program) return false;
     // `iptables` may be the variant that uses nftables.
-    const script = `"$0" -w -t ${table} -A ${hook} ${rule} && cat ${programs[family].tablesFile}`;
+    // The namespace shares no table, so the probe need not leave the machine's lock file behind.
+    const script = `XTABLES_LOCKFILE=/dev/null "$0" -w -t ${table} -A ${hook} ${rule} && cat ${programs[family].tablesFile}`;
     const { stdout } = await run(["unshare", "--net", "sh", "-c", script, program]);
     return stdout.includes(table);
   }
