@@ -2,7 +2,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/etcd/external.ts";
 import { clusterFeatures, versionOf } from "../../components/model/features.ts";
@@ -120,6 +120,9 @@ async function checkIngressAddresses(
     if (await tryBind(ip, 0)) checkAddress("ingressAddress", ip, "0.0.0.0 for all");
 }
 
+const nearestEntry = (path: string): string =>
+  existsSync(path) ? path : nearestEntry(dirname(path));
+
 function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec): void {
   const manifests =
     spec.manifests && spec.manifests !== stored?.manifests
@@ -135,9 +138,10 @@ function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: Resolve
     backupS3Config && backupS3Config !== stored?.backupS3Config && s3FileError(backupS3Config);
   if (s3Error) throw new SpecError(`{backup.s3Config}: ${s3Error}`);
   const isNewBackupDir = backupTo && backupTo !== stored?.backupTo && !isS3(backupTo);
-  if (isNewBackupDir && existsSync(backupTo) && !statSync(backupTo).isDirectory())
+  const backupEntry = isNewBackupDir && nearestEntry(backupTo);
+  if (backupEntry && !statSync(backupEntry).isDirectory())
     throw new SpecError(
-      `{backup.to} ${backupTo} is a file: name a directory, in which each backup gets its own file`,
+      `{backup.to} ${backupEntry} is a file: name a directory, in which each backup gets its own file`,
     );
   const missing =
     !isInClusterNamespaces() && spec.nodeMounts?.find(({ hostPath }) => !existsSync(hostPath));
@@ -252,7 +256,9 @@ export async function checkManifests({ dir, spec }: Start): Promise<void> {
   const { unreadableManifests } = await import("../addons/manifests.ts");
   const problems = await unreadableManifests(resolve(dir.path, spec.manifests));
   if (problems.length > 0)
-    throw new UsageError(`'up' would fail to apply the manifests:\n  ${problems.join("\n  ")}`);
+    throw new UsageError(
+      `'up' would fail to apply the manifests:\n  ${problems.join("\n  ")}\nCorrect that, or do without them by --manifests ""`,
+    );
 }
 
 /** Reads etcd's whole log, as etcd does at its start. */

@@ -28,6 +28,9 @@ import { isRoot } from "../model/user.ts";
 import { chooseProxyMode, proxyModeInputs, requestedProxyMode } from "./proxy-mode.ts";
 import type { Findings, Start } from "./start-request.ts";
 
+/** A listener on one of these takes its port on loopback. */
+const LOCAL_ADDRESSES = ["127.0.0.1", "0.0.0.0"];
+
 const cannotRunPods = (rows: readonly Check[]): UsageError =>
   new UsageError(`pods cannot run on this machine:\n${renderChecks(rows).trimEnd()}`);
 
@@ -86,8 +89,25 @@ export async function checkIsolation(start: Start): Promise<void> {
 export async function checkHostPorts({ dir, stored, spec }: Start): Promise<void> {
   // What is left of the cluster may hold its ports.
   const isActive = stored?.pid !== undefined;
-  const ownRegistryPort = isActive && Number(readText(dir.file("registry/port")));
-  const port = spec.registry && spec.registryPort;
+  // The names of its images have the port that the registry once took, so it keeps that.
+  const savedPort = Number(readText(dir.file("registry/port")) ?? 0);
+  const ownRegistryPort = isActive && savedPort;
+  const port = spec.registry && (spec.registryPort || savedPort);
+  if (port && port === spec.port)
+    throw new SpecError(
+      `the registry's port ${port} is the API server's: choose another port with {registry.port}`,
+    );
+  const shared = spec.portMappings?.find(
+    ({ hostPort, protocol, listenAddress = "127.0.0.1" }) =>
+      hostPort &&
+      protocol !== "UDP" &&
+      LOCAL_ADDRESSES.includes(listenAddress) &&
+      hostPort === port,
+  );
+  if (shared)
+    throw new SpecError(
+      `{nodes.portMappings}: port ${port} is the registry's: choose another hostPort or listenAddress`,
+    );
   if (port && port !== ownRegistryPort && conflictingListener(port, listeners(), false))
     throw new SpecError(
       `the registry's port ${port} is in use: choose another port with {registry.port}`,
@@ -97,7 +117,7 @@ export async function checkHostPorts({ dir, stored, spec }: Start): Promise<void
   const taken = spec.portMappings.filter(
     ({ hostPort = 0, protocol, listenAddress = "127.0.0.1" }) =>
       protocol !== "UDP" &&
-      ["127.0.0.1", "0.0.0.0"].includes(listenAddress) &&
+      LOCAL_ADDRESSES.includes(listenAddress) &&
       conflictingListener(hostPort, byPort.get(hostPort) ?? [], listenAddress === "0.0.0.0"),
   );
   if (taken.length === 0) return;

@@ -222,6 +222,23 @@ export const cases: Record<CheckName, readonly Case[]> = {
   ],
   ports: [
     {
+      title: "the port that the registry once took is in use",
+      refuses: ["named"],
+      created: "--registry",
+      fault: listen(5000),
+      refusal: /the registry's port 5000 is in use/,
+      remedy: {
+        words: [/with --registry-port/, "kubun up --name dev --detach --registry-port 5001"],
+      },
+    },
+    {
+      title: "the registry's port is the API server's",
+      refuses: ["named", "service"],
+      flags: "--registry --registry-port 6443",
+      refusal: /the registry's port 6443 is the API server's/,
+      remedy: { words: [/choose another port with --registry-port/, ""] },
+    },
+    {
       title: "the registry's port is in use",
       refuses: clusters,
       fault: listen(5999),
