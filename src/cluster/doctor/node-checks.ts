@@ -36,7 +36,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
             `${list}; 'kubun up' installs what is missing`,
             `sudo ${installCommand}`,
           )
-        : missing(list);
+        : missing(`${list}: install that, and put it first in PATH`);
     },
   },
   {
