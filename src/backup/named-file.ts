@@ -91,6 +91,9 @@ export async function writeNamedBackup(
     return clash;
   });
   if (clash) note(message);
-  for (const each of obsolete) await location.delete(each);
+  for (const each of obsolete) {
+    await location.delete(each);
+    note(`Deleted ${location.displayPath(each)}, which the new backup replaces.`);
+  }
   return clash?.new ?? name;
 }

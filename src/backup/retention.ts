@@ -17,12 +17,15 @@ const REGRET_PERIOD = 14 * 86_400_000;
 
 type Copy = Partial<SavedVolume>;
 
+export const isWiped = (size: number, before: number): boolean => size < before * MIN_REMAINDER;
+
 /** Whether `later` is a later state of the same data. */
 function covers(later: Copy, earlier: Copy): boolean {
   // Earlier formats have no size, and may hold anything.
   const { size = 1, mark } = earlier;
   const isSameDirectory = !mark || !later.mark || mark === later.mark;
-  return size === 0 || (isSameDirectory && (later.size ?? size) >= size * MIN_REMAINDER);
+  const hasLostData = later.wipedAt !== earlier.wipedAt || isWiped(later.size ?? size, size);
+  return size === 0 || (isSameDirectory && !hasLostData);
 }
 
 /** @param others newest first */
@@ -42,7 +45,8 @@ function lastCopiesOfVolume(name: string, newest: Contents, others: readonly Sto
 function describeCopy(name: string, newest: Contents, old: Contents): string {
   const now = newest.volumes?.get(name);
   if (!now) return `has the volume ${name}`;
-  const isSame = covers({ ...now, size: undefined }, old.volumes!.get(name)!);
+  const { mark = now.mark } = old.volumes!.get(name)!;
+  const isSame = !now.mark || mark === now.mark;
   const change = isSame ? "lost most of its data" : "got another directory";
   return `has the volume ${name} from before it ${change}`;
 }

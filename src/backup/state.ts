@@ -96,6 +96,8 @@ export interface SavedVolume {
   size: number;
   /** Differs after the volume's directory was replaced, or a disk was mounted or unmounted there. */
   mark?: string | undefined;
+  /** Milliseconds since the epoch at which a backup last found most of its data gone. */
+  wipedAt?: number | undefined;
 }
 
 /** A volume that belongs in the backup, and could not be read. */

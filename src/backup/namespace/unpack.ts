@@ -84,8 +84,11 @@ async function decode(
     else if (key.startsWith(VOLUME_KEY))
       saved.volumes.set(object.metadata.name!, object as core.PersistentVolume);
   }
-  const when = `the backup of ${header.takenAt}`;
-  if (!namespace) throw new UsageError(`${when} has no namespace ${name}: restore another backup`);
+  const when = `the backup of the cluster ${cluster.name ?? cluster.id} from ${header.takenAt}`;
+  if (!namespace)
+    throw new UsageError(
+      `${when} has no namespace ${name}: check the name, or restore an earlier backup, such as FILE.replaced-TIME beside it`,
+    );
   if (namespace.metadata.deletionTimestamp)
     throw new UsageError(`in ${when}, ${name} is already being deleted: restore an earlier backup`);
   return { ...saved, header: { ...header, cluster }, namespace };

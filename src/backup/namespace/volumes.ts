@@ -165,7 +165,11 @@ export async function restoreVolume(
   if (delivery) {
     const { node, directory } = delivery;
     for (const line of await running.addVolume(node, directory, from(directory))) note(line);
-  } else if (decision !== "keep")
+  } else if (decision === "keep")
+    note(
+      `The PVC ${claim.metadata.name} keeps its current data. To get the backup's, delete it first.`,
+    );
+  else
     note(
       `The PVC ${claim.metadata.name} is bound to its retained volume again, and gets no data from the backup.`,
     );

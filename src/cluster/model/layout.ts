@@ -29,6 +29,8 @@ export const UPGRADE_BACKUP = "before-upgrade.backup";
 export const RESTORED_VOLUMES_DIR = "restored-volumes";
 /** Exists while the last backup with volumes is one that lacks some. */
 export const INCOMPLETE_BACKUP_FILE = "backup-incomplete.json";
+/** What the last backup has seen of each volume. */
+export const VOLUME_SIZES_FILE = "backup-volumes.json";
 /** In a clone, what its source uses: see source-use.ts. */
 export const SOURCE_USE_FILE = "source-use.json";
 /** In a restored cluster, the names of the images that its workloads had at the backup. */
@@ -44,6 +46,7 @@ const layout: Readonly<Record<string, Entry>> = {
   "servers\\.json": {},
   "backup-status\\.json": {},
   "before-upgrade\\.backup": {},
+  "backup-volumes\\.json": {},
   "backup-incomplete\\.json": {},
   "admin\\.kubeconfig(\\.lock)?": {},
   [GROWTH_MARKER]: {},

@@ -8,6 +8,7 @@ import { guardPauses } from "../../backup/pause.ts";
 import { pruneBackups } from "../../backup/prune.ts";
 import { readRestorableState } from "../../backup/read-state.ts";
 import { Summary } from "../../backup/summary.ts";
+import { markingWipes } from "../../backup/wipes.ts";
 import type { IncompleteBackup } from "../../cluster/health/backups.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import { isS3, s3Config } from "../../cluster/model/backup-settings.ts";
@@ -99,7 +100,9 @@ export default command({
     const cluster = dir.read() ?? found;
     const summary = new Summary();
     const { volumes, images } = values;
-    const parts = summary.count(readRestorableState(dir, cluster, { volumes, images, note }));
+    const parts = summary.count(
+      markingWipes(readRestorableState(dir, cluster, { volumes, images, note }), dir),
+    );
     let file = "on standard output";
     if (target === "-") {
       if (!(await printAll(interruptible(encodeArchive(parts))))) return 1;

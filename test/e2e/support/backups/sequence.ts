@@ -189,7 +189,7 @@ export class Sequence {
     }
     // Each cluster has backups with and without volumes, and more for each volume that it has lost.
     const series = this.#clusters.map(({ volumes }) => 2 + volumes.filter((v) => v.loss).length);
-    const replacements = this.log.filter((line) => line.endsWith("is replaced")).length;
+    const replacements = this.log.filter((line) => /is (replaced|emptied)$/.test(line)).length;
     if (names.length > Math.max(1, this.#keep) * (series[0]! + series[1]!) + replacements)
       this.#broken("too many backups are kept", names.join(" "));
   }
