@@ -99,7 +99,7 @@ function decodeIndex(index: Buffer, name: string): IndexPart[] {
   return cbor.decode(list) as IndexPart[];
 }
 
-/** @param format an earlier one makes a file for an earlier release, which must know all its parts */
+/** @param format a migration may pass a lower one, if that has every kind of these parts */
 export async function* encodeArchive(
   parts: AsyncIterable<BackupPart>,
   format: number = FORMAT,

@@ -2,6 +2,7 @@
 //
 // @needs time
 // @long
+// @reads scripts/upstream/e2e
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, lacks } from "../../../src/testing/needs.ts";
