@@ -65,12 +65,23 @@ function lastCopiesOfDeleted(newest: Contents, others: readonly Stored[]): [Stor
   ]);
   const since = Date.parse(newest.header.takenAt) - REGRET_PERIOD;
   const copies: [Stored, string][] = [];
-  for (const old of others.filter(({ header }) => Date.parse(header.takenAt) > since)) {
+  const recent = others.filter(({ header }) => Date.parse(header.takenAt) > since);
+  for (const old of recent) {
     const deleted = deletableIn(old).filter((each) => !seen.has(each));
     if (deleted[0]) copies.push([old, deleted[0]]);
     for (const each of deleted) seen.add(each);
   }
-  return copies.slice(0, MAX_STATES);
+  const last = copies.slice(0, MAX_STATES);
+  // A volume's last state before its deletion may itself have lacked earlier data.
+  const earlier = last
+    .flatMap(([old]) => [...(old.volumes?.keys() ?? [])])
+    .filter((name) => !newest.named.has(name))
+    .flatMap((name) =>
+      lastCopiesOfVolume(name, newest, recent)
+        .filter((old) => old.volumes!.get(name)!.size !== 0)
+        .map((old): [Stored, string] => [old, `the volume ${name}`]),
+    );
+  return [...earlier, ...last];
 }
 
 /**

@@ -12,13 +12,17 @@ afterEach(removeTemporaries);
 test.each([
   [[3000, 0, 500, 3000, 9000], "4 0"],
   [[3000, 20, 500], "2 0"],
+  [[3000, 20, -1, -1], "3 1 0"],
   [[0, 3000, 1000, 500], "3"],
 ])("of a volume with the sizes %j, the backups %s stay", async (sizes, expected) => {
   const dir = new DataDir(temporary());
-  const header = { ...headerOf(settings, true), volumes: { held: ["v"], absent: [], lost: [] } };
+  const usual = headerOf(settings, true);
   let kept: Stored[] = [];
   for (const [i, size] of sizes.entries()) {
-    const read = stream<BackupPart>(header, { type: "volume", name: "v", size, mark: "same" });
+    // A negative size stands for the deletion of the volume.
+    const header = { ...usual, volumes: { held: size < 0 ? [] : ["v"], absent: [], lost: [] } };
+    const saved = header.volumes.held.map((name) => ({ type: "volume" as const, name, size }));
+    const read = stream<BackupPart>(header, ...saved);
     const index = (await Array.fromAsync(markingWipes(read, dir))).filter(isIndexPart);
     const newest = { ...contentsOf({ header, index }), name: `${i}` };
     const { obsolete } = selectObsolete(newest, kept, 1, hasSameParts);
