@@ -39,7 +39,7 @@ const namespace = "calm";
 const migration = `initContainers: [{name: migrate, image: ${BOX}, command: [sleep, "${SLOW_SECONDS}"]}]`;
 const calmApps = (isSlow: boolean): string =>
   [
-    `{apiVersion: v1, kind: Namespace, metadata: {name: ${namespace}}}`,
+    `apiVersion: v1\nkind: Namespace\nmetadata: {name: ${namespace}}`,
     slowApp("late", { namespace }).replace("sleep 2", `sleep ${isSlow ? SLOW_SECONDS : 0}`),
     slowApp("migrated", { namespace }).replace(
       "containers:",
