@@ -24,6 +24,9 @@ const hasSettled = ({ status }: core.Pod, now: number): boolean =>
 const isUnready = (pod: core.Pod): boolean =>
   pod.status?.phase === "Running" && !conditionOf(pod, "Ready");
 
+/** A pod's sockets from before it restarted, or before it was ready, say nothing about it now. */
+const stageOf = (pod: core.Pod): string => `${startOfContainers(pod)} ${isUnready(pod)}`;
+
 function podsToRead(snapshot: Snapshot): core.Pod[] {
   const endpoints = objectsOf<discovery.EndpointSlice>(snapshot, ENDPOINT_SLICE).flatMap(
     readyEndpoints,
@@ -40,21 +43,21 @@ function podsToRead(snapshot: Snapshot): core.Pod[] {
 /** Reads in the background, so that a slow node does not delay the diagram. */
 export class SocketReader {
   #sockets: PodSockets = {};
-  /** When the containers that were read had started, by their pod's UID. */
-  #starts = new Map<string | undefined, string>();
+  /** The stage in which each pod was read, by its UID. */
+  #stages = new Map<string | undefined, string>();
   /** The nodes that this user may not ask, or whose kubelet has no such endpoint. */
   readonly #refusing = new Set<string>();
   /** Whether the user lacks the permission for a node. */
   isForbidden = false;
   #nextReadAt = 0;
 
-  /** Leaves out the pods whose containers were replaced since they were read. */
+  /** Leaves out the pods that have reached another stage since they were read. */
   socketsOf(pods: readonly core.Pod[]): PodSockets {
     return Object.fromEntries(
       pods.flatMap((pod) => {
         const { uid = "" } = pod.metadata;
         const sockets = this.#sockets[uid];
-        return sockets && this.#starts.get(uid) === startOfContainers(pod) ? [[uid, sockets]] : [];
+        return sockets && this.#stages.get(uid) === stageOf(pod) ? [[uid, sockets]] : [];
       }),
     );
   }
@@ -70,13 +73,13 @@ export class SocketReader {
       nodes.map((node) => this.#read(node, snapshot.namespace, signal)),
     );
     this.#nextReadAt = performance.now() + PERIOD;
-    this.#starts = new Map(pods.map((pod) => [pod.metadata.uid, startOfContainers(pod)]));
+    this.#stages = new Map(pods.map((pod) => [pod.metadata.uid, stageOf(pod)]));
     this.#sockets = Object.assign({}, ...answers);
     return this.#state() !== before;
   }
 
   #state(): string {
-    return JSON.stringify([this.#sockets, [...this.#starts], this.isForbidden]);
+    return JSON.stringify([this.#sockets, [...this.#stages], this.isForbidden]);
   }
 
   async #read(node: string, namespace: string, signal: AbortSignal): Promise<PodSockets> {
