@@ -78,7 +78,7 @@ export class NftablesProxier implements Proxier {
       name,
       podCidrs,
       podLinks: options.podLinks,
-      neighbor: options.neighbor,
+      neighbors: options.neighbors,
       localTraffic: options,
       hostCidrs,
       ...(masqueradeCidrs ? { masqueradeCidrs } : {}),

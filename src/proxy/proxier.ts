@@ -36,10 +36,10 @@ export interface NetworkOptions {
    */
   hostCidrs?: readonly string[];
   /**
-   * Another node, whose packets arrive with a source address that is not its node IP. Endpoints that
+   * Other nodes whose packets arrive with a source address that is not their node IP. Endpoints that
    * see their client's address get the node IP. For the nftables mode.
    */
-  neighbor?: { source: string; nodeIP: string } | undefined;
+  neighbors?: readonly { source: string; nodeIP: string }[] | undefined;
   /** Other CIDRs of the cluster's nodes. The userspace mode does not masquerade traffic to them. */
   nodeCidrs?: readonly string[];
   /**

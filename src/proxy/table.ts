@@ -28,8 +28,8 @@ export interface TableOptions {
   hostCidrs?: readonly string[];
   /** See `NetworkOptions.podLinks`. */
   podLinks?: string | undefined;
-  /** See `NetworkOptions.neighbor`. It may be of the other family. */
-  neighbor?: { source: string; nodeIP: string } | undefined;
+  /** See `NetworkOptions.neighbors`. They may be of the other family. */
+  neighbors?: readonly { source: string; nodeIP: string }[] | undefined;
   /** Default: those of `localTrafficOptions`. */
   localTraffic?: LocalTrafficSettings;
   /**
@@ -193,7 +193,7 @@ export function proxyBase(options: TableOptions): NftBase {
     localhostNodePorts,
     limitsNodePorts,
     chainPerService,
-    neighbor,
+    neighbors = [],
   } = options;
   const { ip, address, loopback, noMasquerade, unreachable } = familySyntax[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
@@ -279,10 +279,11 @@ export function proxyBase(options: TableOptions): NftBase {
           // A VPN's own mark may have this bit too, as wg-quick's 0xca6c has.
           `ct status dnat meta mark & ${mark} == ${mark} meta mark set meta mark xor ${mark} masquerade fully-random`,
           `ct status dnat ${ip} saddr . ${ip} daddr @hairpins masquerade fully-random`,
-          ...(neighbor &&
-          [neighbor.source, neighbor.nodeIP].every((each) => familyOf(each) === family)
-            ? [`ct status dnat ${ip} saddr ${neighbor.source} snat to ${neighbor.nodeIP}`]
-            : []),
+          ...neighbors
+            .filter(
+              ({ source, nodeIP }) => familyOf(source) === family && familyOf(nodeIP) === family,
+            )
+            .map(({ source, nodeIP }) => `ct status dnat ${ip} saddr ${source} snat to ${nodeIP}`),
           // The CNI plugin leaves the masquerading of pod egress to the proxy.
           ...(masqueradeCidrs.length > 0
             ? [

@@ -12,11 +12,11 @@ import type { Http2Listener } from "../../rpc/transport/server.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
 import { KUBELET_PORT, kubeletListener, proxyListeners } from "../machine/cluster-listeners.ts";
 import { guardOf } from "../machine/guard.ts";
-import { hostNetwork } from "../machine/hosts/addresses.ts";
+import { hostNetworkOf } from "../machine/hosts/addresses.ts";
 import { hasUnfinishedChange } from "../model/change.ts";
 import { DataDir } from "../model/data-dir.ts";
-import { cidrsOf, hostCidrV6 } from "../model/dual-stack.ts";
-import { addonPodsDir, firstNodeAddress, proxyTable } from "../model/node-layout.ts";
+import { cidrsOf, hostCidrV6, nodeSubnetV6 } from "../model/dual-stack.ts";
+import { addonPodsDir, firstNodeAddress, firstNodeIp, proxyTable } from "../model/node-layout.ts";
 import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import type { NodeDescription } from "./context.ts";
@@ -104,17 +104,28 @@ export function kubeletOptionsOf(
   };
 }
 
-/** Unless it is isolated, the first node reaches its machine's workers from another IP than its own. */
-function firstNodeAsNeighbor({ index, dir }: NodeDescription["host"]): ProxyOptions["neighbor"] {
-  const cluster = index > 0 ? new DataDir(dirname(dir)).read() : undefined;
-  if (!cluster?.hostCidr || cluster.firstNodeIp) return undefined;
-  return { source: hostNetwork(cluster.hostCidr).gateway, nodeIP: firstNodeAddress(cluster) };
+/** Unless it is isolated, the first node reaches its machine's workers from other IPs than its own. */
+function firstNodeAsNeighbors({ host, settings }: NodeDescription): ProxyOptions["neighbors"] {
+  // The cluster's file has the hosts' CIDR only when the first start has ended.
+  const { hostCidr } = settings.cluster;
+  const cluster = host.index > 0 ? new DataDir(dirname(host.dir)).read() : undefined;
+  if (!hostCidr || !cluster || cluster.firstNodeIp) return [];
+  const { gateway, v6 } = hostNetworkOf(cluster, hostCidr);
+  const nodeIP = firstNodeAddress(cluster);
+  const isOnPodBridge = nodeIP === firstNodeIp(cluster.podCidr);
+  return [
+    { source: gateway, nodeIP },
+    ...(v6 && isOnPodBridge
+      ? [{ source: v6.gateway, nodeIP: nodeSubnetV6(cluster.ipv6!.podCidr!, 0).address }]
+      : []),
+  ];
 }
 
 export function proxyOptionsOf(
-  { credentials, host, settings }: NodeDescription,
+  node: NodeDescription,
   { datapath, network, kernel }: Networking,
 ): ProxyOptions {
+  const { credentials, host, settings } = node;
   const { nodeName, agent } = credentials;
   const { cluster } = settings;
   const rejectsSimulatedPods =
@@ -140,7 +151,7 @@ export function proxyOptionsOf(
     pools: network.pools,
     podLinks: network.podLinks,
     hostCidrs,
-    neighbor: firstNodeAsNeighbor(host),
+    neighbors: firstNodeAsNeighbors(node),
     nodeCidrs: cluster.hostCidr ? [cluster.hostCidr] : [],
     ...(network.masquerades ? { masqueradeCidrs: routesForHosts ? hostCidrs : [] } : {}),
     // Like an unallocated cluster IP, a simulated pod is rejected on the node.

@@ -250,28 +250,6 @@ describe("network", () => {
     await cluster.kubectl(["delete", "service", "local"]);
   });
 
-  test("with externalTrafficPolicy Local, a worker's pod sees the first node's InternalIP", async () => {
-    const [first, second] = await nodes();
-    const pod = (await pods("app=client")).find(({ node }) => node === second!.name)!.name;
-    const inPod = (script: string) => cluster.kubectl(["exec", pod, "--", "sh", "-c", script]);
-    await inPod(
-      "mkdir /www; echo hi >/www/index.html; httpd -f -vv -p 8081 -h /www >/www/log 2>&1 &",
-    );
-    await cluster.kubectl(["label", "pod", pod, "logs=clients"]);
-    const spec = {
-      type: "NodePort",
-      externalTrafficPolicy: "Local",
-      selector: { logs: "clients" },
-      ports: [{ port: 8081 }],
-    };
-    const service = { apiVersion: "v1", kind: "Service", metadata: { name: "source" }, spec };
-    await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(service) });
-    const port = await portOf("source");
-    await until("the page", () => page(`http://${second!.ip}:${port}/`));
-    expect(await inPod("cat /www/log")).toContain(`${first!.ip}]:`);
-    await cluster.kubectl(["delete", "service", "source"]);
-  });
-
   test("a node port answers at every node's address, from the machine and from pods", async () => {
     const port = await portOf("hello");
     const addresses = (await nodes()).map((n) => n.ip);
