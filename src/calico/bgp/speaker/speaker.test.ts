@@ -464,3 +464,16 @@ test("a peer that sends half a message is dropped when the hold timer expires", 
   network.run(91_000);
   expect(a.log.at(-1)).toContain("session ended: Hold timer expired");
 });
+
+test("a connection is opened only to a neighbor that is still configured, under its current name", () => {
+  const connectsAfter = (neighbors: ReturnType<typeof neighbor>[]): string[] => {
+    const network = new Simulation(1);
+    const { speaker } = network.add("10.0.0.1", {});
+    const rest = { routes: [], fibExcludedCidrs: [], clusterId: 0 };
+    speaker.configure({ ...rest, neighbors: [neighbor("10.0.0.2")] });
+    speaker.configure({ ...rest, neighbors });
+    return speaker.takeEffects().flatMap((e) => (e.type === "connect" ? e.neighbor.name : []));
+  };
+  expect(connectsAfter([])).toEqual([]);
+  expect(connectsAfter([neighbor("10.0.0.2", { name: "renamed" })])).toEqual(["renamed"]);
+});

@@ -296,7 +296,12 @@ export class Speaker {
   takeEffects(): Effect[] {
     const effects = this.#effects;
     this.#effects = [];
-    return effects;
+    return effects.flatMap((effect): Effect | [] => {
+      if (effect.type !== "connect") return effect;
+      // The neighbor may have been removed or renamed since.
+      const neighbor = this.#connections.get(effect.connection);
+      return neighbor ? { ...effect, neighbor: neighbor.config } : [];
+    });
   }
 
   /** Replaces the local routes. */
