@@ -346,6 +346,10 @@ export class FieldSelector {
   }
 }
 
+/** The selector for one value of a field, which may have any characters. */
+export const fieldEquals = (field: string, value: string): string =>
+  new FieldSelector([{ field, operator: "=", value }]).toString();
+
 function unescapeValue(text: string): string {
   return text.replace(/\\(.)?|[,=]/g, (match, c: string | undefined) => {
     if (c === "\\" || c === "," || c === "=") return c;

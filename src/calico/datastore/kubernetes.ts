@@ -2,6 +2,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { fieldEquals } from "../../api/rules/selectors.ts";
 import { alreadyExists, badRequest, isNotFound, notFound } from "../../api/status.ts";
 import { namespaces, nodes, pods, resource, serviceAccounts } from "../../client/resources.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
@@ -140,8 +141,11 @@ export function kubernetesDatastore(
     storesEndpoints: false,
     registerNode: (name) => resource(api, nodes).get(name),
     workloads: async (node) =>
-      (await resource(api, pods).list(node ? { fieldSelector: `spec.nodeName=${node}` } : {}))
-        .items,
+      (
+        await resource(api, pods).list(
+          node ? { fieldSelector: fieldEquals("spec.nodeName", node) } : {},
+        )
+      ).items,
     trouble: () => undefined,
     [Symbol.asyncDispose]: async () => {},
   };

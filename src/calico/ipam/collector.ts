@@ -1,7 +1,9 @@
 // IPAM garbage collection. It releases the addresses that crashed machines and deleted nodes have
 // leaked.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { fieldEquals } from "../../api/rules/selectors.ts";
 import { nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { isDatastoreLocked } from "../model/datastore-lock.ts";
@@ -76,7 +78,11 @@ export class IpamGarbageCollector {
     this.#workloads =
       workloads ??
       (async (name) =>
-        (await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${name}` })).items);
+        (
+          await resource(transport, pods).list({
+            fieldSelector: fieldEquals("spec.nodeName", name),
+          })
+        ).items);
     this.#transport = transport;
     this.#ipam = ipam;
     this.#node = node;

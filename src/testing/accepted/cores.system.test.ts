@@ -6,6 +6,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { formatAddress } from "../../api/rules/ip.ts";
 import { loopbackUser } from "../../apiserver/model/request.ts";
 import { install } from "../../calico/install.ts";
+import { IpamGarbageCollector } from "../../calico/ipam/collector.ts";
 import { Ipam } from "../../calico/ipam/mod.ts";
 import { calicoCrds } from "../../calico/resources/all.ts";
 import { nodes } from "../../client/resources.ts";
@@ -99,6 +100,6 @@ test.each(batches(2000))(
     expect(formatAddress(address)).toStartWith("10.244.");
     await ipam.allocationsOn(NODE);
     await ipam.releaseHandle("pod");
-    await ipam.releaseBlocksOutsidePools();
+    await new IpamGarbageCollector(api, ipam, NODE).collect(0);
   },
 );
