@@ -31,7 +31,8 @@ import { cleanUpUserspace } from "./userspace-cleanup.ts";
 
 const ROUTE_LOCALNET = "net/ipv4/conf/all/route_localnet";
 
-const LIST_DELAY = 2_000;
+/** Milliseconds. The delay doubles with each listing that a change has cut short. */
+const listDelays = { first: 2_000, max: 16_000 };
 /** Milliseconds between checks that a listing is still of use. */
 const LIST_CHECK_PERIOD = 500;
 /** Milliseconds between checks of the nftables generation. */
@@ -50,6 +51,7 @@ export class NftablesProxier implements Proxier {
   /** Whether the kernel forwards node ports on 127.0.0.1. Otherwise listeners do. */
   readonly #routesLocalhost: boolean;
   #baselineTimer: Timer | undefined;
+  #listDelay: number = listDelays.first;
   #pollTimer: Timer | undefined;
   #unwatchNetwork: (() => Promise<void>) | undefined;
   /** The nftables ruleset generation at the last drift check. */
@@ -220,7 +222,7 @@ export class NftablesProxier implements Proxier {
     // For a large table, leave this to the periodic resync.
     if (this.#tables.some((t) => t.isLarge)) return;
     this.#baselineTimer?.cancel();
-    this.#baselineTimer = this.#clock.after(LIST_DELAY, () => {
+    this.#baselineTimer = this.#clock.after(this.#listDelay, () => {
       this.#baselineTimer = undefined;
       void this.resync();
     });
@@ -253,6 +255,7 @@ export class NftablesProxier implements Proxier {
     try {
       const tables = this.#tables.filter((t) => t.needed);
       const found = await this.#listUnlessChanged(tables, generation);
+      this.#listDelay = found ? listDelays.first : Math.min(2 * this.#listDelay, listDelays.max);
       if (this.#stopped || !found) return;
       // A sync ran meanwhile, so the listing may be stale.
       if (this.#loop.count() !== before) return await this.#loop.running();
