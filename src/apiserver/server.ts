@@ -311,7 +311,8 @@ export class ApiServer implements Component {
     const { resources } = this.#components.registry;
     const raw = async (path: string): Promise<unknown> => {
       const [, group, version] = /^\/apis\/([^/]+)\/([^/?]+)/.exec(path) ?? [];
-      if (group && version && remoteServiceOf(resources, group, version))
+      const isProxied = /^\/api\/v1\/[^?]+\/proxy\//.test(path);
+      if (isProxied || (group && version && remoteServiceOf(resources, group, version)))
         return aggregatedTransport().raw(path);
       const [app, { Incoming, parseReplyBody }] = await Promise.all([
         this.#serving.app(),
@@ -319,7 +320,7 @@ export class ApiServer implements Component {
       ]);
       return parseReplyBody(await app.fetchAs(user, Incoming.local(path)));
     };
-    // Requests for aggregated APIs and for logs go through the HTTP handlers.
+    // Requests for aggregated APIs, logs and proxies go through the HTTP handlers.
     let httpTransport: ApiTransport | undefined;
     const aggregatedTransport = () => {
       httpTransport ??= new HttpTransport(

@@ -145,6 +145,7 @@ async function otherClusters(selected: DataDir): Promise<Check[]> {
 }
 
 function verdictOf(own: readonly Check[], others: readonly Check[]): string {
+  if (own.some(isDiskFull)) return "The disk is full: a cluster can't run pods here.";
   if (!canStart(own)) return "A cluster can't start here yet.";
   if (!canStart(others)) return "Another cluster of this machine can't start yet.";
   return own.some(({ code }) => code?.endsWith("Conflict"))
@@ -165,13 +166,17 @@ async function clusterProblems(dir: DataDir): Promise<Problem[]> {
   );
 }
 
+/** `up` starts a cluster on a full disk, but only so that its user can delete things. */
+const isDiskFull = ({ code }: Pick<Check, "code">): boolean =>
+  code === "DiskFull" || code === "InodesExhausted";
+
 /**
  * Converts a cluster's problem to a check. Its state is "missing" only if the problem prevents a
- * start.
+ * start, or any work after it.
  */
 const asCheck = (found: Problem): Check => ({
   name: "cluster",
-  state: preventsStart(found) ? "missing" : "warning",
+  state: preventsStart(found) || isDiskFull(found) ? "missing" : "warning",
   code: found.code,
   message: `${found.code}: ${found.message}`,
   fix: found.remedy,

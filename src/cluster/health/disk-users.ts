@@ -1,8 +1,10 @@
 // Finds what takes the space of a full disk, and what frees it.
+
 import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { NodeDiskUsers } from "../../kubelet/eviction/disk-users.ts";
 import { formatBytes } from "../../platform/byte-size.ts";
 import { diskUsage } from "../../platform/linux/disk-usage.ts";
 import { sum } from "../../platform/sum.ts";
@@ -30,25 +32,16 @@ export interface DiskUser {
   remedy?: string;
 }
 
-/** The parts of the kubelet's /stats/summary. */
-interface Summary {
-  node: { runtime?: { imageFs?: { usedBytes?: number } } };
-  pods: {
-    podRef: { namespace: string; name: string };
-    "ephemeral-storage"?: { usedBytes?: number };
-  }[];
-}
-
 async function podsAndImages(api: ApiTransport, node: string): Promise<DiskUser[]> {
-  const path = `/api/v1/nodes/${node}/proxy/stats/summary`;
+  const path = `/api/v1/nodes/${node}/proxy/stats/disk`;
   // The kubelet may be down, as a result of the full disk.
-  const summary = (await api.raw(path).catch(() => undefined)) as Summary | undefined;
-  if (!summary) return [];
+  const users = (await api.raw(path).catch(() => undefined)) as NodeDiskUsers | undefined;
+  if (!users) return [];
   return [
-    { what: `the images of node ${node}`, bytes: summary.node.runtime?.imageFs?.usedBytes ?? 0 },
-    ...summary.pods.map(({ podRef: { namespace, name }, "ephemeral-storage": storage }) => ({
+    { what: `the images of node ${node}`, bytes: users.imageBytes },
+    ...users.pods.map(({ namespace, name, bytes }) => ({
       what: `the pod ${namespace}/${name}`,
-      bytes: storage?.usedBytes ?? 0,
+      bytes,
       remedy: `run ${remedy(`kubectl delete pod -n ${namespace} ${name}`)}, and stop whatever creates it again`,
     })),
   ];

@@ -17,6 +17,7 @@ import { RpcError } from "../../rpc/model/types.ts";
 import { scrape } from "../../rpc/prometheus/scrape.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import { formatRpcError } from "../cri/client.ts";
+import { diskUsers } from "../eviction/disk-users.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { CpuRates } from "../stats/cpu-rates.ts";
@@ -143,8 +144,9 @@ const routes: Record<string, Handler> = {
     reply.text(200, body, type);
   },
   stats: async (s, parts, query, reply) => {
-    if (parts.join("/") !== "summary") throw new HttpError(404, "404: Page Not Found");
     const { context, pods, nodeName } = s.options;
+    if (parts.join("/") === "disk") return reply.json(await diskUsers(context, pods.pods));
+    if (parts.join("/") !== "summary") throw new HttpError(404, "404: Page Not Found");
     const onlyCpuAndMemory = query.getAll("only_cpu_and_memory").join() === "true";
     const rateOf = await s.cpuRates.measure();
     reply.json(await summary(context, { nodeName, pods: pods.pods, rateOf, onlyCpuAndMemory }));

@@ -101,6 +101,26 @@ test.each([
   await cluster.kubectl(["delete", "pod", "hog"]);
 });
 
+test("status names a pod that has just filled the disk, and doctor fails", async () => {
+  // Its request spares it from eviction.
+  const resources = { requests: { "ephemeral-storage": "190Mi" } };
+  const containers = [
+    { name: "hog", image: BOX, command: ["sh", "-c", "cat /dev/zero >/file"], resources },
+  ];
+  await apply({
+    kind: "Pod",
+    metadata: { name: "hog" },
+    spec: { containers, restartPolicy: "Never" },
+  });
+  await until("the disk is full", () => free() < MIB);
+  const full = (await health()).problems.find(({ code }) => code === "DiskFull");
+  expect(full?.message).toContain("most is used by the pod default/hog");
+  const { code, stdout } = await cluster.kubun(["doctor", `--data-dir=${cluster.dataDir}`]);
+  expect(stdout).toContain("The disk is full");
+  expect(code).toBe(1);
+  await ok(["sh", "-c", /'(\S*kubun [^']*)'/.exec(full!.remedy)![1]!], { env: cluster.env() });
+});
+
 test("a Job's pod that has filled the disk keeps its result, and gives the space back", async () => {
   await start("hog", "cat /dev/zero >/file", "Never");
   await eventually(async () => expect((await podOf("hog")).status?.phase).toBe("Failed"));
