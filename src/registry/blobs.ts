@@ -4,8 +4,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, rmSync, statSync, writeFileSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { errorCode } from "../platform/errors.ts";
-import { RegistryError } from "./errors.ts";
+import { isDiskFull, RegistryError } from "./errors.ts";
 import type { RegistryResponse, RepositoryRequest } from "./http.ts";
 import { algorithmOf, checkedDigest, isDigest, isRepository } from "./names.ts";
 import type { Storage } from "./storage.ts";
@@ -172,11 +171,9 @@ export class Blobs {
       for await (const chunk of body) await handle.appendFile(chunk);
       if (sync) await handle.sync();
     } catch (error) {
-      if (errorCode(error) !== "ENOSPC") throw error;
       // Clients begin a new upload, so this one would keep the disk full until it expires.
-      await rm(file);
-      // They show the message of a 4xx status only.
-      throw new RegistryError("SIZE_INVALID", "the registry's disk has no space for this blob");
+      if (isDiskFull(error)) await rm(file);
+      throw error;
     } finally {
       await handle.close();
     }

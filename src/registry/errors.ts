@@ -1,5 +1,7 @@
 // The error responses of the OCI Distribution Specification.
 
+import { errorCode } from "../platform/errors.ts";
+
 const statuses = {
   BLOB_UNKNOWN: 404,
   BLOB_UPLOAD_INVALID: 416,
@@ -26,3 +28,6 @@ export class RegistryError extends Error {
     this.status = status;
   }
 }
+
+export const isDiskFull = (error: unknown): boolean =>
+  errorCode(error) === "ENOSPC" || errorCode(error) === "EDQUOT";

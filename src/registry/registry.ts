@@ -16,7 +16,7 @@ import { isClientOneOf } from "../platform/socket-owner.ts";
 import { presentedChain } from "../platform/tls/handshake.ts";
 import { verifyClient } from "../platform/tls/verify.ts";
 import { type Api, registryApi } from "./api.ts";
-import { RegistryError } from "./errors.ts";
+import { isDiskFull, RegistryError } from "./errors.ts";
 import { json, type RegistryResponse } from "./http.ts";
 import type { ImageSource } from "./image-source.ts";
 import { EVERYONE, OTHER_USER_MESSAGE } from "./settings.ts";
@@ -116,7 +116,11 @@ function checkNode({ socket, method }: IncomingMessage, nodes: NodeAccess): void
     throw new RegistryError("DENIED", "nodes may only pull: push on the registry's own machine");
 }
 
-function failure(error: unknown, { method, url }: IncomingMessage): RegistryResponse {
+function failure(cause: unknown, { method, url }: IncomingMessage): RegistryResponse {
+  // Clients show the message of a 4xx status only.
+  const error = isDiskFull(cause)
+    ? new RegistryError("SIZE_INVALID", "the registry's disk has no space for this image")
+    : cause;
   if (!(error instanceof RegistryError))
     log.error("Failed to handle request", error, { method, path: url, stack: stackOf(error) });
   const { code, status } =
