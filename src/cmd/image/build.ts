@@ -48,6 +48,7 @@ import { checkedTag } from "./names.ts";
 import { importAndPrint, spool, withProgress, withTransferProgress } from "./progress.ts";
 import { replacedSpaceWarning } from "./replaced-space.ts";
 import { scratchDirectory } from "./scratch.ts";
+import { describeSelection } from "./selection.ts";
 import { openAllNodes } from "./targets.ts";
 
 const buildArg: Flag<readonly string[]> = {
@@ -300,18 +301,7 @@ Both leave out credentials, and what Git ignores except dependencies and build o
       warn(
         `the build copies ${JSON.stringify(path)}, which may hold secrets. To leave it out, add it to .dockerignore`,
       );
-    // Also with --quiet, because the application may need one.
-    for (const path of context.credentialPaths)
-      process.stderr.write(
-        `Leaving out ${JSON.stringify(path)}, which may hold credentials. To copy it, add !${path} to .dockerignore.\n`,
-      );
-    for (const path of context.gitIgnoredPaths)
-      process.stderr.write(
-        `Leaving out ${JSON.stringify(path)}, which Git ignores. To copy it, add !${path} to .dockerignore.\n`,
-      );
-    if (!values.quiet)
-      for (const path of context.sensitivePaths)
-        process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
+    process.stderr.write(describeSelection(context, values.quiet));
     if (values.output === "" && names.every((name) => name.endsWith(":latest")))
       warn(
         "a pod pulls the tag latest from a registry, unless it sets imagePullPolicy. Use another, as in -t NAME:1",
@@ -352,7 +342,9 @@ Both leave out credentials, and what Git ignores except dependencies and build o
     if (builder === "auto" || builder === "builtin") {
       const unsupportedError = await buildBuiltIn(build);
       if (unsupportedError === undefined) return;
-      if (builder === "builtin" || ownDockerfile === undefined) throw unsupportedError;
+      // The lines of a generated Dockerfile mean nothing to the user.
+      if (ownDockerfile === undefined) throw unsupportedError.cause;
+      if (builder === "builtin") throw unsupportedError;
     }
     if (ownDockerfile === undefined)
       throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);

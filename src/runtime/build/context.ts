@@ -85,6 +85,7 @@ export class BuildContext {
   readonly credentialPaths: string[] = [];
   /** The same for what Git ignores. */
   readonly gitIgnoredPaths: string[] = [];
+  readonly #outputPaths: string[] = [];
   readonly #root: string;
   readonly #localPackages: readonly string[];
   /**
@@ -135,6 +136,11 @@ export class BuildContext {
     this.excludedPaths = new Set(this.#scan("", rules, false, git).excludedPaths);
   }
 
+  /** The relative paths that are copied as dependencies or build output, although Git ignores them. */
+  get copiedIgnoredPaths(): string[] {
+    return this.#outputPaths.filter((path) => this.find(path)).map((path) => text(path.slice(1)));
+  }
+
   /** The list in which to name a path that is left out although the ignore file keeps it. */
   #reasonToExclude(
     path: string,
@@ -151,7 +157,9 @@ export class BuildContext {
     if (!wanted || wanted.some((pattern) => pattern.test(text(path)))) return undefined;
     if (this.#isCredential(path, stats)) return this.credentialPaths;
     const type = isDirectory ? "directory" : stats?.isFile() ? "file" : "other";
-    return ifReadable(() => git?.isLeftOut(text(full), type)) ? this.gitIgnoredPaths : undefined;
+    const kind = ifReadable(() => git?.classify(text(full), type));
+    if (kind === "output") this.#outputPaths.push(path);
+    return kind === "local" ? this.gitIgnoredPaths : undefined;
   }
 
   #isCredential(path: string, stats: Stats | undefined): boolean {
@@ -167,7 +175,7 @@ export class BuildContext {
       return IgnoredFiles.inPackage(full);
     // A directory that the ignore file asks for is copied whole.
     const isWanted = this.#wantedCredentials?.some((pattern) => pattern.test(text(directory)));
-    return isWanted && git?.isLeftOut(full, "directory") ? undefined : git?.enter(full);
+    return isWanted && git?.classify(full, "directory") === "local" ? undefined : git?.enter(full);
   }
 
   /**

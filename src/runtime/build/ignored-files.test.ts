@@ -53,6 +53,8 @@ test("what Git ignores is left out, except dependencies and build output", () =>
   const settings = [".dockerignore", ".gitignore", "package.json"];
   expect(filesOf(context)).toEqual([...kept, ...settings, "server"].sort());
   expect(context.gitIgnoredPaths.sort()).toEqual(leftOut.with(2, "secrets"));
+  const output = ["compiled", "dist", "lib", "node_modules", "server", "src/a.js", "web/.next"];
+  expect(context.copiedIgnoredPaths.sort()).toEqual(output);
   expect(filesOf(new BuildContext(dir))).toEqual(expect.arrayContaining(leftOut));
 });
 

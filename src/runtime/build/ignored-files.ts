@@ -1,7 +1,7 @@
 // Decides which of the files that Git ignores an application needs all the same: its dependencies
 // and its build's output. The others are often local settings, passwords or data.
-import { closeSync, existsSync, openSync, readSync } from "node:fs";
-import { basename } from "node:path";
+import { closeSync, existsSync, openSync, readdirSync, readSync } from "node:fs";
+import { basename, join } from "node:path";
 import { GitIgnore } from "./git-ignore.ts";
 
 /** Nothing in these directories is left out for being ignored. */
@@ -59,11 +59,14 @@ export class IgnoredFiles {
     return new IgnoredFiles(GitIgnore.none.enter(dir), []);
   }
 
-  isLeftOut(path: string, type: EntryType): boolean {
+  /** Returns undefined for what Git does not ignore, and for the content of output. */
+  classify(path: string, type: EntryType): "local" | "output" | undefined {
     const isDirectory = type === "directory";
+    // Git's rules do not apply inside this directory either, so it has to be named.
+    if (isDirectory && OUTPUT.test(basename(path)) && this.#ignoresContent(path)) return "output";
     if (!this.#isIgnored(path, isDirectory) || this.#git!.isTracked(path, isDirectory))
-      return false;
-    return !this.#isOutput(path) && !(type === "file" && isCompiled(path));
+      return undefined;
+    return this.#isOutput(path) || (type === "file" && isCompiled(path)) ? "output" : "local";
   }
 
   enter(directory: string): IgnoredFiles {
@@ -79,6 +82,14 @@ export class IgnoredFiles {
 
   #isIgnored(path: string, isDirectory: boolean): boolean {
     return this.#git !== undefined && (this.#isInIgnored || this.#git.matches(path, isDirectory));
+  }
+
+  #ignoresContent(directory: string): boolean {
+    const git = this.#git?.enter(directory);
+    if (!git) return false;
+    return readdirSync(directory, { withFileTypes: true }).some((entry) =>
+      git.matches(join(directory, entry.name), entry.isDirectory()),
+    );
   }
 
   #isOutput(ignored: string): boolean {

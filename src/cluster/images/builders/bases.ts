@@ -147,7 +147,9 @@ export async function openBase(
     };
   }
   if (nodes === undefined)
-    throw new Unsupported(`the built-in builder needs a running cluster to pull ${name}`);
+    throw new Unsupported(
+      `the built-in builder needs a running cluster to pull ${name}: start one with 'kubun up'`,
+    );
   const isOnAllNodes = await sources
     .showPullProgress(name, nodes, nodes.pullBase(name))
     .catch((error: Error) => {
