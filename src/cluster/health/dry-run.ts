@@ -20,16 +20,18 @@ export const samplePod: core.Pod = {
 };
 
 /** Resolves with the refusal, with "" for none, or with undefined if the request hangs. */
-export function dryRun(
-  api: ApiTransport,
-  target: Target,
-  object: object,
-): Promise<string | undefined> {
+export function refusalOf(request: Promise<unknown>): Promise<string | undefined> {
   return waitAtMost(
-    api.create(target, object, { dryRun: true }).then(
+    request.then(
       () => "",
       (error: Error) => (error.name === "TimeoutError" ? undefined : error.message),
     ),
     PROBE_TIMEOUT,
   );
 }
+
+export const dryRun = (
+  api: ApiTransport,
+  target: Target,
+  object: object,
+): Promise<string | undefined> => refusalOf(api.create(target, object, { dryRun: true }));

@@ -22,7 +22,7 @@ import { firewallProblems, routingProblems } from "./conflicts.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
 import { admissionProblems, apiServiceProblems } from "./extensions.ts";
 import { hostLinkProblems, namespaceProblems } from "./namespaces.ts";
-import { newPodProblems } from "./new-pods.ts";
+import { type Impersonate, newPodProblems } from "./new-pods.ts";
 import { checkPodPath, type PodPathReport } from "./pod-path.ts";
 import { withoutDuplicates } from "./report.ts";
 import { waitForRollout } from "./rollout.ts";
@@ -43,12 +43,12 @@ export async function observe(
   api: HttpTransport,
   cluster: ClusterFile,
   status: ClusterStatus,
-  asScheduler?: HttpTransport,
+  as?: Impersonate,
 ): Promise<PodPathReport> {
   const node = status.nodes.find(({ ready }) => ready)?.name;
   const untested: string[] = [];
   const testNewPods = async (name: string): Promise<Problem[]> => {
-    const found = await newPodProblems(api, asScheduler, name);
+    const found = await newPodProblems(api, as, name);
     untested.push(...found.notTested);
     return found.problems;
   };
@@ -80,7 +80,8 @@ export async function observe(
 async function connectAsUser(
   dir: DataDir,
   { kubeconfig: file, ...cluster }: ClusterFile & RunState,
-): Promise<{ problems: Problem[]; api?: HttpTransport; asScheduler?: HttpTransport }> {
+  connections: DisposableStack,
+): Promise<{ problems: Problem[]; api?: HttpTransport; as?: Impersonate }> {
   try {
     checkAccess(file, constants.R_OK);
   } catch (error) {
@@ -102,11 +103,12 @@ async function connectAsUser(
       : [];
     if (expiring.some(isError)) return { problems: expiring };
     const target = { group: "", version: "v1", resource: "namespaces", name: "default" };
-    const api = new HttpTransport(config, { timeout: TIMEOUT });
+    const connect = (settings: typeof config): HttpTransport =>
+      connections.adopt(new HttpTransport(settings, { timeout: TIMEOUT }), (api) => api.close());
+    const api = connect(config);
     await api.get(target, { resourceVersion: "0" });
-    const impersonate = { user: "system:kube-scheduler" };
-    const asScheduler = new HttpTransport({ ...config, impersonate }, { timeout: TIMEOUT });
-    return { problems: expiring, api, asScheduler };
+    const as: Impersonate = (user, groups) => connect({ ...config, impersonate: { user, groups } });
+    return { problems: expiring, api, as };
   } catch (error) {
     return { problems: [problem("KubeconfigUnusable", file, (error as Error).message)] };
   }
@@ -123,7 +125,9 @@ export async function checkRunningCluster(
   let status = await fetchStatus(cluster.runDir, TIMEOUT).catch(() => undefined);
   if (!status) return undefined;
   const routing = routingProblems(cluster);
-  const client = status.starting || cluster.worker ? undefined : await connectAsUser(dir, cluster);
+  using connections = new DisposableStack();
+  const client =
+    status.starting || cluster.worker ? undefined : await connectAsUser(dir, cluster, connections);
   // Without etcd or its quorum, each request would only wait.
   const canAsk = status.components.every(
     ({ name, node, healthy }) => healthy || node || !/^(etcd|kube-apiserver)$/.test(name),
@@ -131,11 +135,7 @@ export async function checkRunningCluster(
   if (client?.api && canAsk && (await distributionOf(cluster)).hasAddonPods)
     status = await waitForRollout(client.api, cluster, status);
   const observed =
-    client?.api && canAsk
-      ? await observe(client.api, cluster, status, client.asScheduler)
-      : undefined;
-  client?.api?.close();
-  client?.asScheduler?.close();
+    client?.api && canAsk ? await observe(client.api, cluster, status, client.as) : undefined;
   const kubelets = status.components.filter(({ name, address }) => name === "kubelet" && address);
   const silent = [
     ...(client?.problems.some(({ code }) => code === "KubeconfigUnusable") ? [status.server] : []),

@@ -1,5 +1,4 @@
-// The user's extensions of the API that do not answer: admission webhooks and aggregated APIs. A
-// policy that refuses a pod does its job, and is no problem.
+// The user's extensions of the API that do not answer: admission webhooks and aggregated APIs.
 
 import type * as admission from "../../api/gen/admissionregistration/v1.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
@@ -34,12 +33,12 @@ const otherSamples: readonly [Target, object][] = [
   [builtin("v1/Secret"), {}],
 ];
 
-interface Webhook extends admission.ValidatingWebhook {
+export interface Webhook extends admission.ValidatingWebhook {
   /** The kind and name of its configuration. */
   owner: string;
 }
 
-async function listWebhooks(api: ApiTransport): Promise<Webhook[]> {
+export async function listWebhooks(api: ApiTransport): Promise<Webhook[]> {
   const kinds = ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"] as const;
   const lists = kinds.map(async (kind) => {
     const { items } = await api.list<admission.ValidatingWebhookConfiguration>(

@@ -2,7 +2,7 @@
 import type { Problem, ProblemCode } from "../model/problems.ts";
 
 /** The user's own objects cause these, and need the running cluster to be changed. */
-const ofObjects: readonly ProblemCode[] = ["AllNodesCordoned", "AllNodesFull"];
+const ofObjects: readonly ProblemCode[] = ["AllNodesCordoned", "AllNodesFull", "AllNodesTainted"];
 
 /** Another machine must start, or the user must bring something into the running cluster. */
 const awaited: readonly ProblemCode[] = [

@@ -8,7 +8,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import type { Problem } from "../model/problems.ts";
 import { certificateProblems, stateProblems, usageProblems } from "./data-dir.ts";
-import { nodeProblems } from "./nodes.ts";
+import { nodeProblems, ownNodeProblems } from "./nodes.ts";
 
 const DAY = 86_400_000;
 const codes = (problems: readonly Problem[]): string[] => problems.map((p) => p.code);
@@ -106,13 +106,34 @@ test("a cluster is not ready while every node waits for a cloud controller manag
   expect(nodeProblems([waiting, node()], [])).toEqual([]);
 });
 
-test("a taint on every node that takes pods is a warning, with the command that removes it", () => {
+test("a taint on every node that takes pods is an error, unless the user's pods are meant for it", () => {
   const tainted = (key: string, effect: "NoSchedule" | "PreferNoSchedule" = "NoSchedule") =>
     ({
       metadata: { name: "n" },
       spec: { taints: [{ key, effect }] },
       status: { conditions: [{ type: "Ready", status: "True" }] },
     }) as core.Node;
+  const severityBeside = (toleration: core.Toleration, metadata = {}, key = "repair") =>
+    nodeProblems(
+      [tainted(key)],
+      [{ metadata, spec: { containers: [], tolerations: [toleration] } }],
+    )[0]?.severity;
+  const role = "node-role.kubernetes.io/control-plane";
+  expect(severityBeside({ key: "repair" })).toBe("warning");
+  expect(severityBeside({ key: "repair", value: "other" })).toBe("error");
+  expect(severityBeside({ operator: "Exists" })).toBe("error");
+  expect(severityBeside({ key: "repair" }, { namespace: "kube-system" })).toBe("error");
+  expect(severityBeside({ key: "repair" }, { ownerReferences: [{ kind: "DaemonSet" }] })).toBe(
+    "error",
+  );
+  expect(severityBeside({ key: role }, {}, role)).toBe("error");
+  expect(ownNodeProblems([tainted("repair")], [])).toEqual([]);
+  const full = { ...tainted("a", "PreferNoSchedule") };
+  full.status = { ...full.status, allocatable: { pods: "0" } };
+  expect(nodeProblems([full, tainted("node.kubernetes.io/out-of-service")], [])).toMatchObject([
+    { code: "NodeFull" },
+    { code: "AllNodesTainted", severity: "error" },
+  ]);
   expect(nodeProblems([tainted("repair")], [])).toMatchObject([
     { code: "AllNodesTainted", remedy: expect.stringContaining(" repair-") },
   ]);

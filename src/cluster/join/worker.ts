@@ -17,7 +17,7 @@ import { logger } from "../../platform/log.ts";
 import { pollUntil, retry, withTimeout } from "../../platform/time/wait.ts";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
 import { certificateProblems, diskProblems, runDirProblems } from "../health/data-dir.ts";
-import { nodeProblems } from "../health/nodes.ts";
+import { ownNodeProblems } from "../health/nodes.ts";
 import { componentProblem, findingProblems, nodeRows } from "../health/report.ts";
 import { recordClusterAllocation } from "../machine/neighbours.ts";
 import { prepareForPods } from "../machine/prepare.ts";
@@ -118,7 +118,7 @@ async function fetchNodeStatus({
     kubelet.get<core.Node>({ ...nodes, name: nodeName }),
     kubelet.list<core.Pod>(pods, { fieldSelector: `spec.nodeName=${nodeName}` }),
   ]);
-  return { nodes: nodeRows([node], items), problems: nodeProblems([node], items) };
+  return { nodes: nodeRows([node], items), problems: ownNodeProblems([node], items) };
 }
 
 /** As upstream's, the kubelet keeps no copy of its pods, which may have been replaced elsewhere. */

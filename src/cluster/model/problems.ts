@@ -415,10 +415,11 @@ export const problemKinds = {
     message: () => "every node is cordoned, so new pods stay Pending",
     remedy: (node) => `run ${remedy(`kubectl uncordon ${node}`)}`,
   },
-  // A cluster may be reserved for pods that tolerate the taint.
+  // Only a warning where the cluster is reserved for pods that tolerate the taint.
   AllNodesTainted: {
-    severity: "warning",
-    message: () => "every node is tainted, so new pods without a toleration stay Pending",
+    severity: "error",
+    message: () =>
+      "every node that takes pods is tainted, so new pods without a toleration stay Pending",
     remedy: (node, key) => `run ${remedy(`kubectl taint node ${node} ${key}-`)}`,
   },
 } as const satisfies Record<string, ProblemKind>;

@@ -339,6 +339,17 @@ export const upFaults: readonly Fault[] = [
     ...objects(...admissionPolicy(["pods/binding"], "false")),
     cause: /error PodsRefused: no new pod can be bound.*'guard'/,
   },
+  ...["pods", "pods/status", "endpointslices"].map((resource) => ({
+    what: `a policy denies all writes of ${resource}`,
+    ...objects(...admissionPolicy([resource], "false")),
+    cause: /error PodsRefused: no new pod can be .*'guard'/,
+  })),
+  {
+    what: "all nodes are tainted",
+    apply: "kubectl taint nodes --all repair:NoSchedule",
+    undo: "kubectl taint nodes --all repair-",
+    cause: /error AllNodesTainted/,
+  },
   {
     what: "all nodes are cordoned",
     apply: "kubectl cordon laptop laptop-2",
@@ -471,8 +482,8 @@ export const upSoundStates: readonly SoundState[] = [
     ...policies(denyAll("default"), denyAll("kube-system")),
   },
   {
-    what: "an admission policy that refuses every pod",
-    ...objects(...admissionPolicy(["pods"], "false")),
+    what: "an admission policy that demands a label of pods",
+    ...objects(...admissionPolicy(["pods"], "has(object.metadata.labels)")),
   },
   {
     what: "a quota of no pods",
