@@ -57,8 +57,13 @@ async function servedKindsOf(api: ApiTransport, apiVersion: string): Promise<Ser
     });
 }
 
-/** Concurrent writes. Components sync once for many of them, which saves most of the test's time. */
-const WAVE_SIZE = 100;
+/**
+ * Concurrent writes. Components sync once for many of them, which saves much of the test's time. The
+ * first waves are small, because an object can refer only to those of earlier waves.
+ */
+const waveSizes = { first: 50, last: 350 };
+/** About half of the writes are refused. */
+const WRITES_PER_OBJECT = 2;
 
 /** What the API server answers to an object that it does not accept. */
 const refusals = [400, 403, 404, 409, 422];
@@ -91,7 +96,7 @@ export class Batch implements AsyncDisposable {
     return [...this.#stored.values()].flatMap((objects) => [...objects.values()]);
   }
 
-  /** Writes until the API has accepted this many new or changed objects. */
+  /** Writes until the API has accepted at least this many new or changed objects. */
   async fill(kinds: readonly ServedKind[], count: number): Promise<void> {
     await this.#api.create(namespaces, { metadata: { name: this.namespace } });
     await this.#api
@@ -102,9 +107,12 @@ export class Batch implements AsyncDisposable {
       .catch(ignoreRefusal);
     const weighted = kinds.flatMap((kind) => Array<ServedKind>(kind.weight ?? 1).fill(kind));
     for (let accepted = 0; accepted < count;) {
-      const wave = Array.from({ length: Math.min(WAVE_SIZE, count - accepted) }, () =>
-        this.#random.pick(weighted),
+      const length = Math.min(
+        waveSizes.first + WRITES_PER_OBJECT * accepted,
+        waveSizes.last,
+        WRITES_PER_OBJECT * (count - accepted) + waveSizes.first,
       );
+      const wave = Array.from({ length }, () => this.#random.pick(weighted));
       const written = await Promise.all(wave.map((kind) => this.#write(kind)));
       for (const [i, object] of written.entries()) {
         if (!object) continue;
@@ -136,7 +144,7 @@ export class Batch implements AsyncDisposable {
       node: () => random.pick(nodes),
       named: (kind) => {
         const objects = this.#stored.entries().find(([each]) => each.kind === kind)?.[1];
-        return random.pick([...(objects?.keys() ?? [])].slice(-8)) ?? "missing";
+        return random.pick([...(objects?.keys() ?? [])].slice(-24)) ?? "missing";
       },
     };
   }

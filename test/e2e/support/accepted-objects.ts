@@ -1,13 +1,26 @@
 // Fills a cluster of two nodes with generated objects that its API accepts. After each batch, a new
 // application must be scheduled, started, resolved, proxied, policed and served.
+
 import { expect } from "bun:test";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import type * as discovery from "../../../src/api/gen/discovery/v1.ts";
 import type { KubeObject } from "../../../src/api/object.ts";
+import { isAlreadyExists } from "../../../src/api/status.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { findConfig } from "../../../src/client/kubeconfig.ts";
-import { nodes, services } from "../../../src/client/resources.ts";
+import {
+  builtin,
+  endpointSlices,
+  namespaces,
+  nodes,
+  services,
+} from "../../../src/client/resources.ts";
 import { Batch, batches, servedKinds } from "../../../src/testing/accepted/generator.ts";
 import { run, TestCluster, until } from "./cluster.ts";
 import { BOX, buildBox } from "./images.ts";
+
+type Manifest = KubeObject & { spec?: object };
 
 interface Status {
   components: { name: string; address: string }[];
@@ -17,8 +30,10 @@ interface Status {
 /** A generated Node has no kubelet, and `status` is right to say so. */
 const NODE_PROBLEM = /^Node/;
 
-function application(namespace: string): object[] {
-  const server = (name: string): object[] => {
+const CRASH = /A cluster process exited|unexpected error|Failed to handle request/;
+
+function application(namespace: string): Manifest[] {
+  const server = (name: string): Manifest[] => {
     const metadata = { name, namespace, labels: { app: name } };
     const apart = { labelSelector: {}, topologyKey: "kubernetes.io/hostname" };
     const command = ["busybox", "httpd", "-f", "-h", "/etc"];
@@ -53,7 +68,7 @@ function application(namespace: string): object[] {
   ];
 }
 
-const denyBack = (namespace: string): object => ({
+const denyBack = (namespace: string): Manifest => ({
   apiVersion: "networking.k8s.io/v1",
   kind: "NetworkPolicy",
   metadata: { name: "deny", namespace },
@@ -71,22 +86,35 @@ async function statusOf(cluster: TestCluster): Promise<Status & { code: number }
 
 async function expectNewApplication(
   cluster: TestCluster,
+  api: HttpTransport,
   namespace: string,
   hasPolicies: boolean,
 ): Promise<void> {
-  const apply = (items: object[]) =>
-    cluster.kubectl(["apply", "--server-side", "--validate=false", "-f", "-"], {
-      stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }),
-    });
+  const create = async (objects: KubeObject[]): Promise<void> => {
+    for (const object of objects) {
+      const target = builtin(`${object.apiVersion}/${object.kind}` as "v1/Pod");
+      await api
+        .create({ ...target, namespace: object.metadata.namespace }, object)
+        .catch((error) => {
+          // The controller may have created the ServiceAccount first.
+          if (!isAlreadyExists(error)) throw error;
+        });
+    }
+  };
   const get = (name: string): string =>
     `busybox timeout 2 wget -qO- http://${name}.${namespace}.svc.cluster.local/hostname`;
   const runIn = (pod: string, script: string) =>
     cluster.kubectl(["exec", "-n", namespace, pod, "--", "sh", "-c", script]);
-  await apply(application(namespace));
+  await create(application(namespace));
+  // These polls cost much less than those with kubectl.
+  await until(`${namespace}: both Services have endpoints`, async () => {
+    const { items } = await api.list<discovery.EndpointSlice>({ ...endpointSlices, namespace });
+    return items.filter(({ endpoints }) => endpoints?.[0]?.conditions?.ready).length === 2;
+  });
   await until(`${namespace}: front reaches back`, () => runIn("front", get("back")));
   await until(`${namespace}: back reaches front`, () => runIn("back", get("front")));
   if (hasPolicies) {
-    await apply([denyBack(namespace)]);
+    await create([denyBack(namespace)]);
     await until(`${namespace}: a policy closes back`, () =>
       runIn("front", `${get("front")} && ! ${get("back")}`),
     );
@@ -103,7 +131,15 @@ async function expectNewApplication(
     const { stdout } = await run(["curl", "--silent", "--noproxy", "*", "--max-time", "5", url]);
     return stdout.trim() === "front";
   });
-  await cluster.kubectl(["delete", "namespace", namespace, "--wait=false"]);
+  await api.delete({ ...namespaces, name: namespace });
+}
+
+/** A crashed process is restarted so soon that the application would not show it. */
+function expectNoCrash({ dataDir }: TestCluster): void {
+  const lines = readdirSync(join(dataDir, "log")).flatMap((name) =>
+    readFileSync(join(dataDir, "log", name), "utf8").split("\n"),
+  );
+  expect(lines.filter((line) => CRASH.test(line))).toEqual([]);
 }
 
 /**
@@ -135,7 +171,13 @@ export async function testAcceptedObjects(flags: string[], defaultCases: number)
   for (const [batchSeed, size] of batches(defaultCases)) {
     await using batch = new Batch(api, target, batchSeed);
     await batch.fill(kinds, size);
-    await expectNewApplication(cluster, `app-${batchSeed}`, !flags.join().includes("userspace"));
+    await expectNewApplication(
+      cluster,
+      api,
+      `app-${batchSeed}`,
+      !flags.join().includes("userspace"),
+    );
+    expectNoCrash(cluster);
     console.log(`The objects of seed ${batchSeed} passed`);
   }
   await until("status is ready once the objects are gone", async () => {
@@ -143,4 +185,5 @@ export async function testAcceptedObjects(flags: string[], defaultCases: number)
     expect({ code, problems }).toMatchObject({ code: 0 });
     return true;
   });
+  expectNoCrash(cluster);
 }
