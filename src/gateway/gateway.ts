@@ -64,7 +64,12 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
 }
 
 /** Milliseconds in which changes are gathered into one plan. */
-const BATCH_DELAY = 10;
+const batchDelays = { min: 10, max: 1000 };
+/**
+ * The delay is this multiple of the last plan's duration. Each plan reads all objects, and each
+ * status that the gateway writes is a change.
+ */
+const DELAY_FACTOR = 9;
 /** Milliseconds that in-flight requests get to finish during shutdown. */
 const SHUTDOWN_GRACE = 2000;
 const MAX_RETRY_DELAY = 30_000;
@@ -93,6 +98,7 @@ export class Gateway implements Component {
   );
   #hostPorts: HostPorts | undefined;
   #plan: Plan | undefined;
+  #batchDelay: number = batchDelays.min;
   #notReadyReason: string | undefined = "waiting for the API server";
 
   constructor({
@@ -115,7 +121,7 @@ export class Gateway implements Component {
       backendNetwork?.openTcp,
     );
     this.#caches = new Caches(transport, nodeName, {
-      onChange: () => this.#queue.addAfter("serve", BATCH_DELAY),
+      onChange: () => this.#queue.addAfter("serve", this.#batchDelay),
       onEndpointsChange: (service) => {
         balancer.refresh(service);
         if (isAddon && service === API_SERVICE)
@@ -252,11 +258,14 @@ export class Gateway implements Component {
     try {
       const { ingressIgnoreRestrictions: ignoreRestrictions, ingressClass: adoptedClasses } =
         this.#settings;
+      const startedAt = performance.now();
       const next = buildPlan({
         ...caches.snapshot(this.#publisher.serviceErrors),
         ignoreRestrictions,
         adoptedClasses,
       });
+      const delay = DELAY_FACTOR * (performance.now() - startedAt);
+      this.#batchDelay = Math.min(Math.max(delay, batchDelays.min), batchDelays.max);
       // Open the host ports before publishing: users take an address in a status to mean that their
       // URL works.
       await this.#hostPorts!.update(next.frontends, caches.pods).finally(() =>
