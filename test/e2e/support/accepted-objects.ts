@@ -23,7 +23,7 @@ import { BOX, buildBox } from "./images.ts";
 type Manifest = KubeObject & { spec?: object };
 
 interface Status {
-  components: { name: string; address: string }[];
+  components: { name: string; address: string; pid: number }[];
   problems: { code: string; severity: string }[];
 }
 
@@ -63,7 +63,11 @@ function application(namespace: string): Manifest[] {
       apiVersion: "networking.k8s.io/v1",
       kind: "Ingress",
       metadata: { name: "front", namespace },
-      spec: { rules: [{ host: `${namespace}.localhost`, http: { paths } }] },
+      // Without a class, it would belong to a generated IngressClass's controller.
+      spec: {
+        ingressClassName: "kubun",
+        rules: [{ host: `${namespace}.localhost`, http: { paths } }],
+      },
     },
   ];
 }
@@ -89,7 +93,7 @@ async function expectNewApplication(
   api: HttpTransport,
   namespace: string,
   hasPolicies: boolean,
-): Promise<void> {
+): Promise<Status["components"]> {
   const create = async (objects: KubeObject[]): Promise<void> => {
     for (const object of objects) {
       const target = builtin(`${object.apiVersion}/${object.kind}` as "v1/Pod");
@@ -132,6 +136,31 @@ async function expectNewApplication(
     return stdout.trim() === "front";
   });
   await api.delete({ ...namespaces, name: namespace });
+  return components;
+}
+
+/** One of this many batches reaches the components write by write. */
+const LIVE_PERIOD = 5;
+/** Milliseconds. A longer pause would let the nodes' Leases expire. */
+const MAX_PAUSE = 25_000;
+
+/**
+ * Stops the nodes and the gateway, so that they sync once for many objects. Otherwise they sync
+ * without a break while objects arrive, which takes most of the test's time.
+ */
+function pause(components: Status["components"]): Disposable {
+  const pids = components.flatMap(({ name, pid }) => (/^(kubelet|gateway)$/.test(name) ? pid : []));
+  const signal = (name: NodeJS.Signals): void => {
+    for (const pid of pids) if (pid > 0) process.kill(pid, name);
+  };
+  signal("SIGSTOP");
+  const timer = setTimeout(() => signal("SIGCONT"), MAX_PAUSE);
+  return {
+    [Symbol.dispose]() {
+      clearTimeout(timer);
+      signal("SIGCONT");
+    },
+  };
 }
 
 /** A crashed process is restarted so soon that the application would not show it. */
@@ -168,15 +197,15 @@ export async function testAcceptedObjects(flags: string[], defaultCases: number)
     isLive: true,
   };
   const kinds = await servedKinds(api);
-  for (const [batchSeed, size] of batches(defaultCases)) {
+  const hasPolicies = !flags.join().includes("userspace");
+  let components: Status["components"] = [];
+  for (const [i, [batchSeed, size]] of batches(defaultCases).entries()) {
     await using batch = new Batch(api, target, batchSeed);
-    await batch.fill(kinds, size);
-    await expectNewApplication(
-      cluster,
-      api,
-      `app-${batchSeed}`,
-      !flags.join().includes("userspace"),
-    );
+    {
+      using _ = i % LIVE_PERIOD === 0 ? undefined : pause(components);
+      await batch.fill(kinds, size);
+    }
+    components = await expectNewApplication(cluster, api, `app-${batchSeed}`, hasPolicies);
     expectNoCrash(cluster);
     console.log(`The objects of seed ${batchSeed} passed`);
   }
