@@ -1,8 +1,8 @@
-// The advice of `kubun doctor`: what hinders some pods or users. Only a damaged executable fails it.
+// The advice of `kubun doctor`: what hinders some pods or users, and no start.
 import { kubernetesVersions, minorOf } from "../../api/version.ts";
 import { missingFilesWarning } from "../../runtime/images/bun-userland.ts";
 import type { Facts } from "./facts.ts";
-import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
+import { applyRules, type Check, ok, type Rule, warning } from "./finding.ts";
 import { tunProblem } from "./tun.ts";
 
 /** Below these limits, a few programs that watch files exhaust a user's inotify quota. */
@@ -93,7 +93,7 @@ const rules: readonly Rule<Facts>[] = [
   {
     name: "Bun image",
     evaluate({ bunProblem, utilityError, missingInBunImage = [] }) {
-      if (bunProblem) return missing(bunProblem);
+      if (bunProblem) return warning(`pods of kubun.dev/bun cannot start: ${bunProblem}`);
       if (utilityError)
         return warning(
           `this machine's ls does not run in kubun.dev/bun (${utilityError}): pods that need utilities should use another image, such as oven/bun`,

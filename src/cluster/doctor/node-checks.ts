@@ -24,7 +24,10 @@ const minMinorVersions: Readonly<Record<string, number>> = { runc: 1, crun: 4 };
 export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "programs",
-    evaluate: ({ missingPackages, installCommand, willInstall, cniPluginsError }) => {
+    evaluate: (facts) => {
+      const { missingPackages, programProblems, installCommand, willInstall, cniPluginsError } =
+        facts;
+      if (programProblems?.length) return missing(programProblems.join("; "));
       if (cniPluginsError)
         return missing(
           `containerd cannot use the CNI plugins (${cniPluginsError}): install version 0.8 or later`,
@@ -110,7 +113,8 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
     name: "OCI runtime",
     evaluate: ({ ociRuntime }) => {
       if (ociRuntime === undefined) return ok("not tested");
-      if ("error" in ociRuntime) return missing(ociRuntime.error);
+      if ("error" in ociRuntime)
+        return missing(`${ociRuntime.error}: install a current version, and put it first in PATH`);
       const { name, version, deniesSockets } = ociRuntime;
       if (deniesSockets)
         return warning(

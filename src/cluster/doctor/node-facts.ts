@@ -22,12 +22,14 @@ import {
   installCommand,
   type packagesByRuntime,
   packagesOfNode,
+  shadowingProblems,
 } from "./packages.ts";
 import {
   type OciRuntimeFacts,
   type OverlayFailure,
   probeBridgeNetfilter,
   probeCniPlugins,
+  probeExecutable,
   probeNamespaces,
   probeOciRuntime,
   probeOverlay,
@@ -57,6 +59,8 @@ export interface NodeFacts {
   /** Whether the data directory holds a cluster already. */
   clusterExists: boolean;
   missingPackages: { name: string; why: string }[];
+  /** What is wrong with the programs, where no package would help. */
+  programProblems?: string[];
   /**
    * The command that installs the missing packages; undefined without a supported package manager.
    */
@@ -156,6 +160,10 @@ export async function gatherNodeFacts(dir: DataDir, needs: NodeRequirements): Pr
     isRootless: isRootless(),
     clusterExists: dir.read() !== undefined,
     missingPackages: missing.map(({ name, why }) => ({ name, why })),
+    programProblems: [
+      ...shadowingProblems(missing),
+      ...(runtime === "external" ? [] : await probeExecutable()),
+    ],
     installCommand: manager && installCommand(manager, missing),
     willInstall: root && needs.isBeforeInstallation,
     isTemporary: isScratchCluster(dir.path),

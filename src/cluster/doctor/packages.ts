@@ -1,6 +1,6 @@
 // Lists the system packages that kubun depends on, and installs missing packages.
 import { existsSync, realpathSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { cgroups } from "../../platform/linux/cgroup.ts";
 import { kernelLacksNftables } from "../../platform/linux/nft-generation.ts";
@@ -171,6 +171,28 @@ export const findMissingPackages = (
     .filter(({ files }) => !files.some(exists))
     .filter(({ isForNftables }) => !(isForNftables && isLinux && kernelLacksNftables()));
 
+/** Where packages install the programs of `capabilityProbes`. */
+const PACKAGE_DIRS = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+
+/** For missing packages: the programs in PATH that an installation would not replace. */
+export const shadowingProblems = (missing: readonly SystemPackage[]): string[] =>
+  missing.flatMap(({ name, files: [program = ""] }) => {
+    const probe = capabilityProbes[program];
+    const found = probe && which(program);
+    if (!found) return [];
+    const dirs = process.env.PATH!.split(":");
+    const working = dirs.find((dir) => failureOf(join(dir, program), probe) === undefined);
+    const first = dirs.find((dir) => PACKAGE_DIRS.includes(dir) || join(dir, program) === found);
+    if (!working && PACKAGE_DIRS.includes(first ?? "")) return [];
+    const advice = working ? `put ${working}` : `install ${name}, and put its directory`;
+    return `${found} lacks options that kubun needs, as BusyBox's does: ${advice} before ${dirname(found)} in PATH`;
+  });
+
+function checkNotShadowed(missing: readonly SystemPackage[]): void {
+  const problems = shadowingProblems(missing);
+  if (problems.length > 0) throw new UsageError(problems.join("\n"));
+}
+
 const namesFor = (
   manager: PackageManager,
   packages: readonly SystemPackage[],
@@ -235,6 +257,7 @@ export function failureOnceUnlocked(program: string, args: readonly string[]): s
 export function installPackages(packages: readonly SystemPackage[]): void {
   const missing = findMissingPackages(packages);
   if (missing.length === 0) return;
+  checkNotShadowed(missing);
   const manager = findPackageManager();
   const list = missing.map(({ name, why }) => `  ${name}: ${why}`).join("\n");
   if (manager === undefined)
@@ -273,11 +296,5 @@ export function installPackages(packages: readonly SystemPackage[]): void {
     for (const verb of ["disable", "stop"]) failureOf("systemctl", [verb, unit]);
   if (failure !== undefined)
     throw new Error(`'${installCommand(manager, missing)}' failed:\n${failure}`);
-  for (const { name, files } of findMissingPackages(missing)) {
-    const other = files[0]! in capabilityProbes && which(files[0]!);
-    if (other)
-      throw new UsageError(
-        `${other} lacks options that kubun needs, as BusyBox's does: put the ${files[0]} of ${name} before it in PATH`,
-      );
-  }
+  checkNotShadowed(findMissingPackages(missing));
 }

@@ -10,8 +10,11 @@ import { CNI_VERSION } from "../../network/cni.ts";
 import { Nft } from "../../network/nft.ts";
 import type { OptionalExpression } from "../../network/nft-expressions.ts";
 import { type NftBase, NftTable } from "../../network/table.ts";
+import { errorMessage } from "../../platform/errors.ts";
 import { readText } from "../../platform/files.ts";
 import { run } from "../../platform/process.ts";
+import { findBun } from "../../platform/program.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { needsChainPerService, proxyBase } from "../../proxy/table.ts";
 import { pluginVersions } from "../../runtime/cni/invoke.ts";
@@ -169,6 +172,18 @@ export async function probeOciRuntime(
     };
   } catch (error) {
     return { error: reasonOf(error) };
+  }
+}
+
+/** A runtime reads the end of a native executable when it starts, for the size of kubun.dev/bun. */
+export async function probeExecutable(): Promise<string[]> {
+  if (isDeno || findBun()?.inside !== "native") return [];
+  const { appendedSize } = await import("../../platform/appended-file.ts");
+  try {
+    appendedSize("/proc/self/exe");
+    return [];
+  } catch (error) {
+    return [errorMessage(error)];
   }
 }
 

@@ -18,7 +18,12 @@ import { applyRules, type Check, missing, ok, type Rule, warning } from "./findi
 import { hasNoNewPrivs, NO_NEW_PRIVS } from "./no-containers.ts";
 import { WITHOUT_CGROUPS } from "./node-checks.ts";
 import { findPackageManager } from "./package-managers.ts";
-import { findMissingPackages, installCommand, type SystemPackage } from "./packages.ts";
+import {
+  findMissingPackages,
+  installCommand,
+  type SystemPackage,
+  shadowingProblems,
+} from "./packages.ts";
 import { probeTun } from "./tun.ts";
 
 /**
@@ -54,6 +59,7 @@ export interface RootlessFacts {
   user: string;
   kernel: string;
   missingPackages: string[];
+  programProblems?: string[];
   installCommand?: string | undefined;
   /** The sysctls of `restrictions` that must change, with the values that they need. */
   sysctls: string[];
@@ -85,13 +91,15 @@ const withoutCgroups = (reason: string): string =>
 const rules: readonly Rule<RootlessFacts>[] = [
   {
     name: "programs",
-    evaluate: ({ missingPackages, installCommand }) =>
-      missingPackages.length > 0
+    evaluate: ({ missingPackages, programProblems, installCommand }) => {
+      if (programProblems?.length) return missing(programProblems.join("; "));
+      return missingPackages.length > 0
         ? missing(
             `not installed: ${missingPackages.join(", ")}`,
             installCommand && `sudo ${installCommand}`,
           )
-        : ok("installed"),
+        : ok("installed");
+    },
   },
   {
     name: "user namespaces",
@@ -202,6 +210,7 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
     user,
     kernel: release(),
     missingPackages: [...new Set(absent.map(({ name }) => name))],
+    programProblems: shadowingProblems(absent),
     installCommand: manager && installCommand(manager, absent),
     sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) =>
       sysctl(name) === off ? [`${name}=${on}`] : [],

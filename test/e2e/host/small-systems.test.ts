@@ -29,10 +29,12 @@ describe.skipIf(lacks(...containers, "kubectl"))("on a small system", () => {
   afterEach(() => network[Symbol.asyncDispose]());
 
   test("up installs packages in place of BusyBox's tools, and a read-only tcp_tw_reuse does no harm", async () => {
-    await sh(`mkdir tools; for tool in ip unshare nsenter cp; do ln -s $(command -v busybox) tools/$tool; done
-      printf '#!/bin/sh\ncd %s; rm ip unshare nsenter\n' $PWD/tools >tools/apt-get; chmod +x tools/apt-get
+    await sh(`mkdir tools links; ln -s $(command -v busybox) tools/cp
+      for tool in ip unshare nsenter; do ln -s $(command -v busybox) links/$tool; done
+      printf '#!/bin/sh\numount -l /usr/bin\n' >tools/apt-get; chmod +x tools/apt-get
       mount --bind -o ro /proc/sys/net/ipv4/tcp_tw_reuse /proc/sys/net/ipv4/tcp_tw_reuse`);
     const output = await sh(`PATH=$PWD/tools:$PATH
+      mount -t overlay -o lowerdir=links:/usr/bin overlay /usr/bin
       kubun up --detach --proxy-arg proxy-mode=userspace 2>&1; ${START_WEB}; kubun down --purge`);
     expect(output).toContain("installing iproute2, util-linux");
   });
