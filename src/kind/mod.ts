@@ -66,8 +66,7 @@ export function kindDistribution(spec: Partial<ClusterSpec>): Distribution {
     settings: {
       isFileOnlyFlag,
       checkChange: async (...args) => (await import("./settings.ts")).checkNotIgnored(...args),
-      checkFiles: async (...args) =>
-        (await import("./control-plane/check-manifests.ts")).checkStaticPods(...args),
+      checkFiles: async (...args) => (await import("./check-files.ts")).checkNodeFiles(...args),
       // A static pod reads a mounted file whenever its user restarts it.
       isReadInPlace: (file) =>
         nodeMounts.some(({ hostPath }) => `${file}/`.startsWith(join(hostPath, "/"))),

@@ -45,11 +45,15 @@ export function realPath(path: string): string {
   return resolveLinks(resolve(path), 0);
 }
 
-/** Whether two paths refer to the same file. A path that cannot be resolved equals only itself. */
-export function isSamePath(one: string, other: string): boolean {
+/** Like `realPath`, but returns a path that cannot be resolved as it is. */
+export function tryRealPath(path: string): string {
   try {
-    return one === other || realPath(one) === realPath(other);
+    return realPath(path);
   } catch {
-    return false;
+    return path;
   }
 }
+
+/** Whether two paths refer to the same file. A path that cannot be resolved equals only itself. */
+export const isSamePath = (one: string, other: string): boolean =>
+  one === other || tryRealPath(one) === tryRealPath(other);

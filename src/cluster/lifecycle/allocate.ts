@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isLinux } from "../../platform/system.ts";
 import { clustersToAvoid } from "../catalog/catalog.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import { ok } from "../doctor/finding.ts";
+import { ok, warning } from "../doctor/finding.ts";
 import { choosePort } from "../machine/choose-port.ts";
 import { canListen, conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import {
@@ -99,10 +99,12 @@ function allocateCidrsAndPort(
   stored: ClusterFile | undefined,
   spec: ResolvedSpec,
   request: SpecValues,
+  isPreview = false,
 ): { spec: ResolvedSpec; networkNotes: string[]; portNotes: string[] } {
   const reserved = stored ? [] : clustersToAvoid();
   const provider = providerForStart(stored, spec);
-  const { notes, ...networks } = provider.allocateCidrs({ stored, spec, request, reserved });
+  const cidrRequest = { stored, spec, request, reserved, isPreview };
+  const { notes, ...networks } = provider.allocateCidrs(cidrRequest);
   podCidrOf(networks.podCidr, spec.nodes - 1);
   const { port, notes: portNotes } = allocatePort(dir, stored, spec, request, reserved);
   return {
@@ -112,10 +114,11 @@ function allocateCidrsAndPort(
   };
 }
 
-export function checkAllocation({ dir, stored, spec, request, way }: Start, found: Findings): void {
+export function checkAllocation(start: Start, found: Findings): void {
+  const { dir, stored, spec, request, way, isPreview } = start;
   // Separate components have a fixed port, which one of them may hold.
   const wanted = way === "components" ? { ...spec, port: 0 } : spec;
-  const allocated = allocateCidrsAndPort(dir, stored, wanted, request);
+  const allocated = allocateCidrsAndPort(dir, stored, wanted, request, isPreview);
   const { networkNotes, portNotes } = allocated;
   const { podCidr, serviceCidr, port } = allocated.spec;
   found.spec = allocated.spec;
@@ -123,8 +126,11 @@ export function checkAllocation({ dir, stored, spec, request, way }: Start, foun
   const ownPort = isRunning(stored)
     ? `the cluster runs at ${stored.server}`
     : `${port || "any port"} is free`;
-  found.rows.push({ name: "networks", ...ok(networks.join("; ")) });
-  if (way !== "components") found.rows.push({ name: "port", ...ok(portNotes[0] ?? ownPort) });
+  // A new cluster only takes what is free. One that exists has clients and neighbours.
+  const judge = (notes: readonly string[]) => (stored && notes.length > 0 ? warning : ok);
+  found.rows.push({ name: "networks", ...judge(networkNotes)(networks.join("; ")) });
+  if (way !== "components")
+    found.rows.push({ name: "port", ...judge(portNotes)(portNotes[0] ?? ownPort) });
   found.notes.push(...networkNotes, ...portNotes);
 }
 

@@ -23,7 +23,7 @@ test("--backup-to takes a directory, also a new one, or a bucket, but no file", 
     checkSpec(new DataDir(join(root, "cluster")), undefined, { ...spec, backupTo }, {});
   const file = join(root, "notes.txt");
   writeFileSync(file, "");
-  await expect(check(file)).rejects.toThrow(`backup.to ${file} is a file: name a directory`);
+  await expect(check(file)).rejects.toThrow(`because ${file} is a file: name a directory`);
   await expect(check(join(file, "below"))).rejects.toThrow(`${file} is a file`);
   for (const accepted of [root, join(root, "new"), "s3://backups/dev"])
     expect(await check(accepted)).toEqual([]);

@@ -1,8 +1,8 @@
 // The checks of decision.ts that read the settings and the data directory.
 
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { dirname, resolve } from "node:path";
+import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/etcd/external.ts";
 import { clusterFeatures, versionOf } from "../../components/model/features.ts";
@@ -10,8 +10,10 @@ import { gateWarnings } from "../../components/model/gate-warnings.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { FORMAT } from "../../migrations/format.ts";
 import { isLinux } from "../../platform/system.ts";
+import { whyUnwritable } from "../../platform/writable.ts";
 import { checkKeyChange } from "../change/transaction.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
+import { checkKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
 import { s3FileError } from "../credentials/s3-settings.ts";
 import { checkScaleDown } from "../deletion.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
@@ -27,13 +29,13 @@ import { chooseMtu } from "../machine/mtu.ts";
 import { isS3 } from "../model/backup-settings.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { type DataDir, isRunning, runDirOf } from "../model/data-dir.ts";
 import { withFlagRules } from "../model/distribution.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
 import { checkLinux } from "../model/needs-linux.ts";
 import { isError, type Problem, preventsStart } from "../model/problems.ts";
 import { registryUsersOf } from "../model/registry-users.ts";
-import { remedy } from "../model/remedy.ts";
+import { remedy, runsAsRoot } from "../model/remedy.ts";
 import { readSourceUse } from "../model/source-use.ts";
 import {
   fieldPlaceholder,
@@ -52,10 +54,11 @@ import { isInClusterNamespaces, isRoot, type Owner } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { providerOf } from "../providers/choose.ts";
 import { unreadChangeWarnings } from "../spec/changes.ts";
-import { checkArguments, checkWritable } from "../spec/check.ts";
+import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { checkSavedFlags } from "../spec/saved-flags.ts";
 import { checkKubelets } from "./kubelet-settings.ts";
+import { lastKubeconfig } from "./launch.ts";
 import type { Findings, Start } from "./start-request.ts";
 import { fetchPeerVersions } from "./version.ts";
 
@@ -120,15 +123,12 @@ async function checkIngressAddresses(
     if (await tryBind(ip, 0)) checkAddress("ingressAddress", ip, "0.0.0.0 for all");
 }
 
-const nearestEntry = (path: string): string =>
-  existsSync(path) ? path : nearestEntry(dirname(path));
-
 function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec): void {
   const manifests =
     spec.manifests && spec.manifests !== stored?.manifests
       ? resolve(dir.path, spec.manifests)
       : undefined;
-  if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
+  if (manifests && !existsSync(`${manifests}/`))
     throw new SpecError(
       `{addons.manifests} ${manifests}: no such directory: create it, or choose another`,
     );
@@ -138,10 +138,10 @@ function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: Resolve
     backupS3Config && backupS3Config !== stored?.backupS3Config && s3FileError(backupS3Config);
   if (s3Error) throw new SpecError(`{backup.s3Config}: ${s3Error}`);
   const isNewBackupDir = backupTo && backupTo !== stored?.backupTo && !isS3(backupTo);
-  const backupEntry = isNewBackupDir && nearestEntry(backupTo);
-  if (backupEntry && !statSync(backupEntry).isDirectory())
+  const reason = isNewBackupDir && whyUnwritable(backupTo, "directory");
+  if (reason)
     throw new SpecError(
-      `{backup.to} ${backupEntry} is a file: name a directory, in which each backup gets its own file`,
+      `{backup.to} ${backupTo} cannot be written, because ${reason}: name a directory, in which each backup gets its own file`,
     );
   const missing =
     !isInClusterNamespaces() && spec.nodeMounts?.find(({ hostPath }) => !existsSync(hostPath));
@@ -239,6 +239,27 @@ export async function checkSettings(start: Start, { warnings }: Findings): Promi
   if (stored?.server) warnings.push(...unreadChangeWarnings(stored, spec));
 }
 
+/** The data directory, and the directory of the cluster's sockets. */
+export function checkDirectories({ dir, stored, way }: Start): void {
+  // `doctor` shows a user what it can of root's components.
+  if (stored && runsAsRoot(stored) && !isRoot()) return;
+  if (stored) dir.checkWritable();
+  else dir.checkCanCreate(way === "worker" ? "worker" : "first");
+  const runDir = stored?.runDir ?? runDirOf("ID");
+  const reason = whyUnwritable(runDir, "directory");
+  if (reason)
+    throw new UsageError(
+      `the cluster's sockets cannot be created in ${runDir}, because ${reason}: make it writable`,
+    );
+}
+
+/** The kubeconfig of the last start, which a start without --kubeconfig writes again. */
+export async function checkLastKubeconfig({ dir, stored, isPreview }: Start): Promise<void> {
+  const file = lastKubeconfig(dir, stored);
+  // A start spares itself the YAML parser for the file that only kubun writes.
+  if (isPreview || file !== dir.file("admin.kubeconfig")) await checkKubeconfig(file);
+}
+
 export async function checkVersion({ dir, stored, request }: Start): Promise<void> {
   if (!stored) return;
   if (readMembership(dir))
@@ -301,8 +322,7 @@ export async function checkData({ dir, stored, spec }: Start, { notes }: Finding
 }
 
 /** Throws a UsageError if a running cluster would not come back after it was stopped. */
-export async function checkRestartable({ dir, replaced, kubeconfig }: Start): Promise<void> {
-  if (kubeconfig) checkWritable(kubeconfig);
+export async function checkRestartable({ dir, replaced }: Start): Promise<void> {
   const state = `\nThe cluster ${nameOrDirectory(dir)} is still running, and was not changed.`;
   throwIfProblem(diskProblems(dir).find(isError), state);
   const status = await fetchStatus(replaced!.runDir).catch(() => undefined);

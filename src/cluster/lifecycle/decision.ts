@@ -13,6 +13,8 @@ import { isInClusterNamespaces, isRoot } from "../model/user.ts";
 import { checkAllocation } from "./allocate.ts";
 import {
   checkData,
+  checkDirectories,
+  checkLastKubeconfig,
   checkManifests,
   checkPlatform,
   checkRestartable,
@@ -78,6 +80,13 @@ const needsGuard: Condition = (start) =>
   isRoot() &&
   !start.spec.isolateNodes &&
   !isInClusterNamespaces();
+/** A new owner gets a kubeconfig of their own. */
+const keepsKubeconfig: Condition = (start) =>
+  isCluster(start) &&
+  start.stored !== undefined &&
+  !start.kubeconfig &&
+  !start.owner &&
+  !isInClusterNamespaces();
 const isConversion: Condition = ({ stored }) => stored !== undefined && stored.format < FORMAT;
 /** The start finds this out itself, while it resolves or reserves. */
 const isAhead: Condition = (start) => Boolean(start.isPreview) || start.way === "service";
@@ -109,6 +118,8 @@ const startChecks = {
   join: check("machine", isWorker, checkJoin),
   rootless: check("machine", (start) => servesPods(start) && !isRoot(), checkRootless),
   isolation: check("machine", (start) => isIsolated(start) && isRoot(), checkIsolation),
+  directories: check("machine", () => !isInClusterNamespaces(), checkDirectories),
+  "last kubeconfig": check("machine", keepsKubeconfig, checkLastKubeconfig),
   ports: check("machine", (start) => isCluster(start) && !isInClusterNamespaces(), checkHostPorts),
   restart: check("nodes", ({ replaced }) => replaced !== undefined, checkRestartable),
   data: check("nodes", isCluster, checkData),
@@ -130,7 +141,7 @@ const startChecks = {
   "other machines": check("nodes", isCluster, checkOtherMachines),
   Corefile: check("nodes", servesPods, checkCorefile),
   Ingresses: check("nodes", (start) => servesPods(start) && isConversion(start), checkIngresses),
-  "static pods": check(
+  "node files": check(
     "nodes",
     (start) => isPreview(start) || (isConversion(start) && start.replaced !== undefined),
     async ({ dir, stored }) =>
@@ -179,9 +190,13 @@ export class Decision implements Findings {
       this.refusals.push({ check: name, error });
   }
 
-  /** Prints the warnings about the machine that are new since the last call. */
+  /** Prints the warnings about the machine that are new since the last call, and are no notes. */
   printRows(): void {
-    process.stdout.write(renderChecks(this.rows.splice(0).filter(isWarning)));
+    const rows = this.rows
+      .splice(0)
+      .filter(isWarning)
+      .filter(({ message }) => !this.notes.some((note) => message.includes(note)));
+    process.stdout.write(renderChecks(rows));
   }
 
   /** Throws a UsageError with every refusal, if there is one. */

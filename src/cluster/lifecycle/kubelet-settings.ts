@@ -3,6 +3,7 @@ import { withDefaults } from "../../api/options/settings.ts";
 import { type FeatureSpec, versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import type { KubeletSettings } from "../../kubelet/settings.ts";
+import { whyUnwritable } from "../../platform/writable.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { withFlagRules } from "../model/distribution.ts";
 import {
@@ -37,10 +38,18 @@ async function checkSupport(settings: KubeletSettings): Promise<void> {
   checkMachine({ ...settings, allowUnenforcedLimits: true }, machine, { warn: ignoreWarning });
 }
 
+function checkLogsDir(path: string): void {
+  const reason = whyUnwritable(path, "directory");
+  if (reason)
+    throw new Error(
+      `pod-logs-dir=${path} cannot be written, because ${reason}: correct that, or name another directory`,
+    );
+}
+
 /** Throws a SpecError for expanded arguments that upstream's kubelet would refuse. */
 export async function checkKubeletArguments(
   layers: readonly NodeArguments[],
-  cluster: FeatureSpec,
+  cluster: FeatureSpec & Pick<ClusterSpec, "isolateNodes">,
 ): Promise<void> {
   const args = layers.flatMap((layer) => layer.kubeletArgs ?? []);
   if (args.length === 0) return;
@@ -55,6 +64,7 @@ export async function checkKubeletArguments(
   try {
     const settings = withDefaults(kubeletOptions, options);
     validateSettings(settings);
+    if (options.podLogsDir && !cluster.isolateNodes) checkLogsDir(options.podLogsDir);
     // A user's node gets its cgroups only in its namespaces.
     if (isRoot()) await checkSupport({ ...settings, failSwapOn: options.failSwapOn ?? false });
   } catch (error) {

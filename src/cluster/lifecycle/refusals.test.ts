@@ -19,7 +19,7 @@ type Cover = CheckName | `no start: ${string}` | `cannot be foreseen: ${string}`
 
 /** Each file's number of refusals at most. */
 const known: Readonly<Record<string, [count: number, cover: Cover]>> = {
-  "cluster/start.ts": [1, "cannot be foreseen: the run directory fails to be created"],
+  "cluster/start.ts": [1, "directories"],
   "cluster/steps/host-ports.ts": [2, "ports"],
   "cluster/steps/nodes.ts": [2, "other machines"],
   "cluster/node/isolated-hosts.ts": [1, "no start: hosts start"],
@@ -42,15 +42,14 @@ const known: Readonly<Record<string, [count: number, cover: Cover]>> = {
   "cluster/control-plane/machines/shared-settings.ts": [4, "settings"],
   "cluster/control-plane/machines/store-member.ts": [4, "cannot be foreseen: etcd's peers answer"],
   "kind/built-in/coredns.ts": [1, "no start: a pod fails"],
-  "kind/node/kubelet-files.ts": [1, "cannot be foreseen: the kubelet reads its node's files"],
-  "kind/control-plane/check-manifests.ts": [1, "static pods"],
+  "kind/node/kubelet-files.ts": [1, "node files"],
   "kind/control-plane/etcd-data.ts": [4, "cannot be foreseen: etcd reads its node's files"],
   "kind/control-plane/from-manifests.ts": [
     1,
     "cannot be foreseen: a manifest is added in the node",
   ],
-  "kind/control-plane/manifest-etcd.ts": [6, "static pods"],
-  "kind/control-plane/manifest-flags.ts": [2, "static pods"],
+  "kind/control-plane/manifest-etcd.ts": [6, "node files"],
+  "kind/control-plane/manifest-flags.ts": [2, "node files"],
 };
 
 test("a new refusal of a start is a check of decision.ts", () => {

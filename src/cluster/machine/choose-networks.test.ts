@@ -105,7 +105,11 @@ describe("an existing cluster's networks", () => {
     checkNetworks(own, ["10.244.0.0/24", "10.244.1.0/24"], claims);
 
   test("are kept if a VPN has appeared since, with a warning about the overlap", () => {
-    expect(check(routes("10.100.1.0/24", "10.244.9.0/24"))).toEqual([]);
+    expect(check(routes("10.112.1.0/24", "10.244.9.0/24"))).toEqual([]);
+    expect(check(routes("10.100.1.0/24"))).toEqual([
+      expect.stringContaining("where this cluster's Services are, holds 10.100.1.0/24"),
+    ]);
+    expect(check(cidrsUsedByRoutes([{ type: "local", dst: "10.96.0.1", dev: "lo" }]))).toEqual([]);
     expect(check(routes("10.244.0.0/23"))).toHaveLength(2);
     expect(check(routes("10.0.0.0/8"))[0]).toBe(
       "10.244.0.0/24, where this cluster's pods are, lies in 10.0.0.0/8, a network that tun0 of this machine leads to: what else is there can't be reached while the cluster is up",

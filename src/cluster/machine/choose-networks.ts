@@ -12,7 +12,7 @@ import { SpecError } from "../../components/model/spec-error.ts";
 import { parseCidr } from "../model/cidr.ts";
 import type { CidrsV6 } from "../model/dual-stack.ts";
 import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
-import { stopRemedy } from "../model/remedy.ts";
+import { selectorFlagOf, stopRemedy } from "../model/remedy.ts";
 import { fieldPlaceholder } from "../model/spec.ts";
 import type { UsedCidr } from "./claims.ts";
 
@@ -195,7 +195,8 @@ export function ipv6OverlapWarnings(cidrs: CidrsV6, usedCidrs: readonly UsedCidr
 /**
  * Checks an existing cluster for new conflicts. Throws UsageError if another cluster overlaps it,
  * or a route lies within a node's pod CIDR. Returns warnings for wider routes, which the cluster
- * partly shadows.
+ * partly shadows, and for those that overlap the Service CIDR.
+ * @param nodePodCidrs empty if the cluster's own routes cannot be told from others
  */
 export function checkNetworks(
   clusterCidrs: Networks,
@@ -212,17 +213,30 @@ export function checkNetworks(
         `the ${networkKinds[kind].usedFor}' network ${clusterCidrs[kind]} of this cluster ${describeOverlap(parseCidr(clusterCidrs[kind]), conflict)}: only one of them can run, so stop the other first with ${stopRemedy(conflict.cluster!, conflict.dataDir)}`,
       );
   }
-  return nodePodCidrs.flatMap((text) => {
+  const podWarnings = nodePodCidrs.flatMap((text) => {
     const cidr = parseCidr(text);
     const conflict = findConflict(cidr, usedCidrs);
     if (!conflict) return [];
     const overlap = describeOverlap(cidr, conflict);
     if (conflict.cidr.prefix >= cidr.prefix)
       throw new UsageError(
-        `${text}, where this cluster's pods are, ${overlap}: disconnect that first, or make another cluster with another --data-dir`,
+        `${text}, where this cluster's pods are, ${overlap}: disconnect that first, or make another cluster with another ${selectorFlagOf()}`,
       );
     return [
       `${text}, where this cluster's pods are, ${overlap}: what else is there can't be reached while the cluster is up`,
     ];
   });
+  if (nodePodCidrs.length === 0) return [];
+  return [...podWarnings, ...serviceWarnings(clusterCidrs.serviceCidr, usedCidrs)];
+}
+
+function serviceWarnings(text: string, usedCidrs: readonly UsedCidr[]): string[] {
+  const cidr = parseCidr(text);
+  // kube-proxy's userspace mode routes the cluster IPs to the loopback interface.
+  const foreign = usedCidrs.filter(({ link }) => link !== "lo");
+  const conflict = findConflict(cidr, foreign);
+  if (!conflict) return [];
+  return [
+    `${text}, where this cluster's Services are, ${describeOverlap(cidr, conflict)}: a host there can't be reached if a Service has its address; to avoid that, make another cluster with another ${selectorFlagOf()}`,
+  ];
 }

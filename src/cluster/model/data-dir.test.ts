@@ -247,7 +247,7 @@ describe("creating a cluster", () => {
   test("is refused in place of a file", () => {
     write(dir.file(RESTORE_MARKER));
     expect(() => new DataDir(dir.file(RESTORE_MARKER)).create(wanted)).toThrow(
-      "can't be used: EEXIST",
+      "is a file: choose another directory",
     );
   });
 

@@ -31,6 +31,7 @@ import { realPath } from "../../platform/real-path.ts";
 import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
 import { isLinux } from "../../platform/system.ts";
+import { whyUnwritable } from "../../platform/writable.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import type { HeldLock } from "./held-locks.ts";
 import { isClusterFile, isNodeDir } from "./layout.ts";
@@ -42,7 +43,7 @@ import {
   isRoot,
   makeDirectories,
 } from "./owner.ts";
-import { remedy } from "./remedy.ts";
+import { remedy, selectorFlagOf } from "./remedy.ts";
 import { StateSubdir, SYSTEM_STATE_DIR, tryReadDir } from "./state-dir.ts";
 import { addToIndex, removeEmptyStateDirs, removeFromIndex } from "./state-index.ts";
 import { clusterTitle } from "./title.ts";
@@ -136,18 +137,18 @@ export class DataDir implements SpecDir {
       if (code === "ENOENT" || code === "ENOTDIR") return undefined;
       if (code === "EACCES")
         throw new UsageError(
-          `${this.path} belongs to another user: use sudo, or choose another --data-dir`,
+          `${this.path} belongs to another user: use sudo, or choose another ${selectorFlagOf(this)}`,
         );
       throw new UsageError(
-        `${file} is damaged (${(e as Error).message}): restore it, or create a cluster in another --data-dir`,
+        `${file} is damaged (${(e as Error).message}): restore it, or create a cluster with another ${selectorFlagOf(this)}`,
       );
     }
     if (typeof parsed.format !== "number" || typeof parsed.id !== "string") {
-      throw new UsageError(`${file} is not kubun's: choose another --data-dir`);
+      throw new UsageError(`${file} is not kubun's: choose another ${selectorFlagOf(this)}`);
     }
     if (parsed.format > FORMAT)
       throw new UsageError(
-        `${newerFormatMessage(this.path, parsed.format)}, or another --data-dir`,
+        `${newerFormatMessage(this.path, parsed.format)}, or another ${selectorFlagOf(this)}`,
       );
     checkSupported(parsed, this.path);
     this.#checkCopy(parsed);
@@ -182,26 +183,39 @@ export class DataDir implements SpecDir {
     );
   }
 
-  /**
-   * Creates the directory and its record. Throws UsageError unless it is empty. For a join,
-   * leftover volumes are allowed. The caller holds a lock that keeps other creations out.
-   */
-  create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
+  /** Throws UsageError if this process cannot write in the directory, or cannot create it. */
+  checkWritable(advice = "correct that"): void {
+    const reason = whyUnwritable(this.path, "directory");
+    if (reason)
+      throw new UsageError(`--data-dir ${this.path} can't be used, because ${reason}: ${advice}`);
+  }
+
+  /** Throws UsageError unless the directory is missing or empty. A join allows leftover volumes. */
+  checkCanCreate(role: ReturnType<typeof roleOf>): void {
     if (Buffer.byteLength(this.path) > MAX_PATH)
       throw new UsageError(
         `--data-dir ${this.path} is too long: it has ${Buffer.byteLength(this.path)} bytes, and more than ${MAX_PATH} leave no room for the paths of volumes and images`,
       );
+    this.checkWritable("choose another directory");
+    const others = this.contents()
+      .filter((name) => !this.#onlyLinksKubeletDir(name))
+      .filter((name) => role === "first" || !this.#hasOnlyVolumes(name));
+    if (others.includes("cluster.json")) throw alreadyStartingError(this);
+    if (others.length > 0)
+      throw new UsageError(
+        `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
+      );
+  }
+
+  /**
+   * Creates the directory and its record. Throws as `checkCanCreate` does. The caller holds a lock
+   * that keeps other creations out.
+   */
+  create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
     try {
+      this.checkCanCreate(roleOf(config));
       makeDirectories(dirname(this.path));
       mkdirSync(this.path, { recursive: true, mode: 0o700 });
-      const others = this.contents()
-        .filter((name) => !this.#onlyLinksKubeletDir(name))
-        .filter((name) => roleOf(config) === "first" || !this.#hasOnlyVolumes(name));
-      if (others.includes("cluster.json")) throw alreadyStartingError(this);
-      if (others.length > 0)
-        throw new UsageError(
-          `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
-        );
       if (isLinux) removeDefaultAcl(this.path);
     } catch (e) {
       if (e instanceof UsageError) throw e;

@@ -3,10 +3,10 @@
 // they are needed.
 
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { migrateRecord, type StoredRecord } from "../../migrations/cluster/mod.ts";
 import { hasLauncher, launcher, selfCommand } from "../../platform/program.ts";
-import { realPath } from "../../platform/real-path.ts";
+import { isSamePath, realPath } from "../../platform/real-path.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { type ClusterFile, roleOf } from "./cluster-file.ts";
@@ -66,6 +66,15 @@ export function clusterSelectorFlag(subject: TargetCluster): [flag: string, valu
     .map((state) => namedClusterDir(name, state))
     .some((path) => existsSync(path) && realPath(path) !== subject.path);
   return isNameAmbiguous ? ["--data-dir", subject.path] : ["--name", name];
+}
+
+/** The flag that a user changes to get another cluster than this one. Reads no record. */
+export function selectorFlagOf(subject: TargetCluster | undefined = current): string {
+  const path = subject?.path ?? "";
+  const isNamed = stateDirs().some((state) =>
+    isSamePath(namedClusterDir(basename(path), state), path),
+  );
+  return isNamed ? "--name" : "--data-dir";
 }
 
 function program(withSudo: boolean): string[] {

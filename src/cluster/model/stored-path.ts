@@ -2,14 +2,14 @@
 // be moved.
 import { homedir } from "node:os";
 import { isAbsolute, relative, resolve } from "node:path";
-import { realPath } from "../../platform/real-path.ts";
+import { tryRealPath } from "../../platform/real-path.ts";
 
 /**
  * @param path an absolute path. A symbolic link is normally stored unresolved, because its target
  *   may be replaced
  */
 export function storedPath(path: string, dataDir: string): string {
-  const inside = [path, realPath(path)]
+  const inside = [path, tryRealPath(path)]
     .map((each) => relative(dataDir, each))
     .find((each) => !/^\.\.(\/|$)/.test(each) && !isAbsolute(each));
   return inside === undefined ? path : inside || ".";

@@ -35,7 +35,7 @@ import { stopPods } from "../node/stop-pods.ts";
 import { directAccess } from "./access.ts";
 import type { CidrRequest, HostProvider } from "./provider.ts";
 
-function chooseCidrs({ stored, spec, request, reserved }: CidrRequest): ChosenCidrs {
+function chooseCidrs({ stored, spec, request, reserved, isPreview }: CidrRequest): ChosenCidrs {
   const { podCidr, serviceCidr } = spec;
   // A cluster without a node does not route its CIDRs, so they cannot conflict.
   const hasNode = spec.runtime !== "none";
@@ -55,7 +55,10 @@ function chooseCidrs({ stored, spec, request, reserved }: CidrRequest): ChosenCi
   // While the bridge exists, so do the routes to other machines' pods, which would be mistaken for
   // conflicting routes.
   const bridgeExists = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
-  const notes = hasNode ? checkNetworks(spec, bridgeExists ? [] : nodePodCidrs, usedCidrs) : [];
+  // On the default network, none of them leads into the first node's CIDR.
+  const whileUp = isPreview && !spec.network ? nodePodCidrs.slice(0, 1) : [];
+  const judged = bridgeExists ? whileUp : nodePodCidrs;
+  const notes = hasNode ? checkNetworks(spec, judged, usedCidrs) : [];
   return { podCidr, serviceCidr, notes };
 }
 

@@ -94,6 +94,8 @@ export interface CidrRequest {
   readonly request: SpecValues;
   /** What stopped clusters had, which a new one avoids. */
   readonly reserved: readonly ClusterAllocation[];
+  /** Set to judge the start that follows a `down`. */
+  readonly isPreview?: boolean | undefined;
 }
 
 export interface HostExec {

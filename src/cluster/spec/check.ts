@@ -1,16 +1,13 @@
 // Checks the arguments of all components before anything starts, by building each component's
 // configuration from them.
 
-import { constants, existsSync, statSync } from "node:fs";
-import { dirname } from "node:path";
-import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { withFieldInErrors } from "../../components/model/arguments.ts";
 import { clusterFeatures } from "../../components/model/features.ts";
 import type { SpecDir } from "../../components/model/paths.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { openScheduler } from "../../components/scheduler/open.ts";
-import { checkAccess } from "../../platform/runtime/access.ts";
+import { whyUnwritable } from "../../platform/writable.ts";
 import { apiServerArgsOf, type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
 import { copyWarnings } from "./copies.ts";
 
@@ -68,21 +65,10 @@ export async function checkArguments(spec: ClusterSpec, dir: SpecDir): Promise<s
   return warnings;
 }
 
-/** Throws a UsageError if the file cannot be written, or its directories created. */
-export function checkWritable(file: string): void {
-  let nearest = file;
-  while (!existsSync(nearest)) nearest = dirname(nearest);
-  try {
-    checkAccess(nearest === file ? file : `${nearest}/`, constants.W_OK);
-  } catch (error) {
-    throw new UsageError(`${file} cannot be written: ${(error as Error).message}`);
-  }
-}
-
 function checkAuditLog(path: string | undefined): void {
-  if (path && path !== "-") checkWritable(path);
-  if (path && statSync(path, { throwIfNoEntry: false })?.isDirectory())
+  const reason = path && whyUnwritable(path, "file");
+  if (reason)
     throw new SpecError(
-      `{apiServer.args}: --audit-log-path=${path} is a directory: name a file in it`,
+      `{apiServer.args}: audit-log-path=${path} cannot be written, because ${reason}: correct that, or name another file with {apiServer.args} audit-log-path=FILE`,
     );
 }

@@ -6,11 +6,11 @@ import { join } from "node:path";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { resolveSpec } from "../../cluster/spec/resolve.ts";
+import { checkNodeFiles } from "../check-files.ts";
 import { writeGeneratedFiles } from "../kubeadm/generated-files.ts";
 import type { ControlPlaneComponent } from "../kubeadm/images.ts";
 import { staticPodManifest } from "../kubeadm/manifests.ts";
 import { controlPlaneHost, KUBERNETES_DIR, manifestFile } from "../kubeadm/node.ts";
-import { checkStaticPods } from "./check-manifests.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-manifests-"));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -39,7 +39,7 @@ function check(edited: ControlPlaneComponent, ...flags: string[]): Promise<void>
   const pod = podOf();
   pod.spec.containers[0]!.command!.push(...flags);
   writeFileSync(join(nodeRoot, path), JSON.stringify(pod));
-  return checkStaticPods(new DataDir(root), cluster);
+  return checkNodeFiles(new DataDir(root), cluster);
 }
 
 test.each<[ControlPlaneComponent, ...string[]]>([

@@ -2,11 +2,10 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gatesOf } from "../../api/features/gates.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { nodeHome } from "../../cluster/model/node-layout.ts";
-import { remedy, remedyLine, startRemedy } from "../../cluster/model/remedy.ts";
+import { remedy, remedyLine } from "../../cluster/model/remedy.ts";
 import { API_SERVER_PORT } from "../../cluster/steps/isolated.ts";
 import { withoutFieldInErrors } from "../../components/model/arguments.ts";
 import { clusterFeatures } from "../../components/model/features.ts";
@@ -64,11 +63,11 @@ async function problemOf(
   }
 }
 
-/** @throws UsageError for each manifest with which a built-in component would not start */
-export async function checkStaticPods(dir: DataDir, cluster: ClusterFile): Promise<void> {
+/** One for each manifest with which a built-in component would not start. */
+export async function staticPodProblems(dir: DataDir, cluster: ClusterFile): Promise<string[]> {
   const { runtimeDir } = nodeHome(dir, cluster, 0);
   const manifests = LAYERS.map((layer) => join(runtimeDir, layer, "manifests")).find(existsSync);
-  if (!cluster.isolateNodes || !manifests) return;
+  if (!manifests) return [];
   const host = controlPlaneHost(cluster, cluster.firstNodeIp ? API_SERVER_PORT : cluster.port!);
   const problems: string[] = [];
   for (const component of components) {
@@ -81,8 +80,5 @@ export async function checkStaticPods(dir: DataDir, cluster: ClusterFile): Promi
     const problem = await problemOf(component, text, host, dir);
     if (problem) problems.push(problem);
   }
-  if (problems.length === 0) return;
-  if (!isRunning(cluster))
-    problems.push(`First boot the node with ${startRemedy()}, which then waits for the repair.`);
-  throw new UsageError(problems.join("\n"));
+  return problems;
 }

@@ -12,19 +12,28 @@ import type { NodeSettings } from "../../cluster/model/node-settings.ts";
 import type { NodeCredentials } from "../../cluster/node/credentials.ts";
 import { configureKubelet, kubeletFlags } from "../../components/kubelet/flags.ts";
 import { type KubeletRun, openKubelet } from "../../components/kubelet/open.ts";
-import { expandConfig, withoutFieldInErrors } from "../../components/model/arguments.ts";
+import { expandConfig } from "../../components/model/arguments.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { readPemFile } from "../../components/model/flag-file.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { readText } from "../../platform/files.ts";
 import { logger, setLoggerVerbosity } from "../../platform/log.ts";
-import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
+import { Arguments } from "../kubeadm/command-line.ts";
 import { pkiNodeFile } from "../kubeadm/credentials.ts";
 import { kubeletConfiguration } from "../kubeadm/documents.ts";
 import { type NodeFile, writeGeneratedFiles } from "../kubeadm/generated-files.ts";
 import { kubeconfigText } from "../kubeadm/kubeconfig.ts";
 import { EXTRA_ARGS_FILE, KUBERNETES_DIR, pkiFile } from "../kubeadm/node.ts";
 import { Patches } from "../kubeadm/patches.ts";
+import {
+  CONFIG_FILE,
+  describeFileError,
+  type FixedFlag,
+  FLAGS_FILE,
+  flagsInFiles,
+  NODE_KUBELET_DIR,
+  takeNodeFlags,
+} from "./kubelet-arguments.ts";
 
 const log = logger("kubelet");
 
@@ -37,21 +46,6 @@ const BOOTSTRAPPED_NAMES = {
 };
 const DROP_IN_DIR = "/etc/systemd/system/kubelet.service.d";
 const CLIENT_PEM = "pki/kubelet-client-current.pem";
-
-/** The words of a variable in a file of systemd's `EnvironmentFile`. */
-export function wordsOfVariable(text: string, name: string): string[] {
-  const lines = text.split("\n").map((line) => line.trim());
-  const value = lines.findLast((line) => line.startsWith(`${name}=`))?.slice(name.length + 1);
-  return (value ?? "").replace(/["']/g, "").split(/\s+/).filter(Boolean);
-}
-
-/** The file's fields are checked as flags, but the user searches for the field. */
-function withFieldName(problem: string, config: string): string {
-  return problem.replace(/flag --([\w-]+)/, (text, flag: string) => {
-    const field = new RegExp(`^${flag.replaceAll("-", "")}(?=:)`, "im").exec(config)?.[0];
-    return field ? `${text} (${field})` : text;
-  });
-}
 
 export interface KubeletFilesOptions {
   credentials: NodeCredentials;
@@ -71,8 +65,8 @@ export class KubeletFiles {
 
   constructor(options: KubeletFilesOptions) {
     this.#options = options;
-    this.#configFile = join(options.base.rootDir, "config.yaml");
-    this.#flagsFile = join(options.base.rootDir, "kubeadm-flags.env");
+    this.#configFile = join(options.base.rootDir, CONFIG_FILE);
+    this.#flagsFile = join(options.base.rootDir, FLAGS_FILE);
     this.existedBefore = options.hasOwnRoot && existsSync(this.#flagsFile);
   }
 
@@ -92,10 +86,8 @@ export class KubeletFiles {
     } catch (cause) {
       if (!(cause instanceof UsageError)) throw cause;
       const { base, hasOwnRoot } = this.#options;
-      const problem = withFieldName(withoutFieldInErrors(cause), readText(this.#configFile) ?? "");
-      const message = `${this.#configFile} or the kubelet's flags: ${problem}`;
-      const dir = hasOwnRoot ? "/var/lib/kubelet" : base.rootDir;
-      throw new UsageError(message.replaceAll(base.rootDir, dir), { cause });
+      const shownDir = hasOwnRoot ? NODE_KUBELET_DIR : base.rootDir;
+      throw new UsageError(describeFileError(cause, base.rootDir, shownDir), { cause });
     }
   }
 
@@ -138,7 +130,7 @@ export class KubeletFiles {
 
   get #kubeconfig(): string {
     const { credentials, settings } = this.#options;
-    const pem = `/var/lib/kubelet/${CLIENT_PEM}`;
+    const pem = `${NODE_KUBELET_DIR}/${CLIENT_PEM}`;
     return kubeconfigText({
       clusterName: String(settings.cluster.kubeadm?.cluster?.clusterName ?? "kind"),
       server: credentials.server,
@@ -163,11 +155,10 @@ export class KubeletFiles {
 
   async #arguments(): Promise<Arguments> {
     const extraArgs = this.#options.hasOwnRoot ? readText(EXTRA_ARGS_FILE) : undefined;
-    const flags = parseCommandLine([
-      `--config=${this.#configFile}`,
-      ...wordsOfVariable(readText(this.#flagsFile) ?? "", "KUBELET_KUBEADM_ARGS"),
-      ...wordsOfVariable(extraArgs ?? "", "KUBELET_EXTRA_ARGS"),
-    ]);
+    const flags = [
+      `config=${this.#configFile}`,
+      ...flagsInFiles(this.#options.base.rootDir, extraArgs),
+    ];
     const warn = (warning: string): void => log.warn(warning);
     if (this.#options.hasOwnRoot && existsSync(DROP_IN_DIR))
       for (const name of readdirSync(DROP_IN_DIR))
@@ -181,10 +172,9 @@ export class KubeletFiles {
     return isEdited ? new HttpTransport(await loadKubeconfig(KUBELET_CONF)) : undefined;
   }
 
-  /** Takes the flags whose values are the node's, and warns where they differ. */
-  #takeFixedFlags(args: Arguments): void {
+  #warnOfFixedFlags(given: ReadonlyMap<FixedFlag, string | undefined>): void {
     const { base } = this.#options;
-    const fixed = {
+    const usual: Record<FixedFlag, string | undefined> = {
       "hostname-override": base.nodeName,
       "node-ip": base.nodeIP,
       "container-runtime-endpoint": `unix://${base.containerRuntimeEndpoint}`,
@@ -192,22 +182,18 @@ export class KubeletFiles {
       "cgroup-root": "/kubelet",
       "rotate-certificates": "true",
     };
-    for (const [flag, usual] of Object.entries(fixed))
-      if ((args.take(flag) ?? usual) !== usual)
+    for (const [flag, value] of given)
+      if (value !== undefined && value !== usual[flag])
         log.warn(`--${flag} is ignored: the node itself decides it`);
   }
 
   async #createKubelet(): Promise<KubeletRun> {
     const { credentials, settings, base } = this.#options;
     const args = await this.#arguments();
-    this.#takeFixedFlags(args);
-    setLoggerVerbosity("kubelet", args.takeInteger("v"));
-    const address = args.take("address") ?? "0.0.0.0";
-    const caFile = args.take("client-ca-file");
-    const healthAddress = {
-      host: args.take("healthz-bind-address") ?? "127.0.0.1",
-      port: args.takeInteger("healthz-port") ?? 10248,
-    };
+    const { fixed, verbosity, address, caFile, healthAddress, readOnlyPort, clusterDomain } =
+      takeNodeFlags(args);
+    this.#warnOfFixedFlags(fixed);
+    setLoggerVerbosity("kubelet", verbosity);
     const health = {
       ...healthAddress,
       livenessPaths: ["/healthz"],
@@ -215,8 +201,6 @@ export class KubeletFiles {
       onListenError: (err: unknown) =>
         log.warn("Failed to listen for health checks", { ...healthAddress, err }),
     };
-    const readOnlyPort = args.takeInteger("read-only-port");
-    const clusterDomain = args.take("cluster-domain") ?? base.clusterDomain;
     const { options, port } = await configureKubelet(args.rest, settings.cluster, (warning) =>
       log.warn(warning),
     );
@@ -228,7 +212,7 @@ export class KubeletFiles {
       evictionHard: undefined,
       ...options,
       ...(client && { transport: client }),
-      clusterDomain,
+      clusterDomain: clusterDomain ?? base.clusterDomain,
       serving: {
         ...base.serving!,
         // As in Go, the IPv4 wildcard takes IPv6 connections too.

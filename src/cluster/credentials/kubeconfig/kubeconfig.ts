@@ -1,13 +1,14 @@
 // Writes kubeconfigs. In a shared file such as ~/.kube/config, other entries are preserved, as with
 // kind and minikube.
 import { createHash } from "node:crypto";
-import { constants, existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
+import { UsageError } from "../../../api/options/usage-error.ts";
 import { withUsageError } from "../../../components/model/flag-errors.ts";
 import { readText } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
-import { checkAccess } from "../../../platform/runtime/access.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
+import { whyUnwritable } from "../../../platform/writable.ts";
 import type { ClusterFile, RunState } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import type { Owner } from "../../model/owner.ts";
@@ -226,10 +227,14 @@ users: []
 
 /** Preflight check: throws UsageError if a cluster cannot be added to the file. */
 export async function checkKubeconfig(file: string): Promise<void> {
+  const reason = whyUnwritable(file, "file");
+  if (reason)
+    throw new UsageError(
+      `${file} cannot be written, because ${reason}: correct that, or choose another file with --kubeconfig`,
+    );
   if (!existsSync(file)) return;
   const text = withUsageError(`${file} can't be changed`, () => {
     if (!statSync(file).isFile()) throw new Error("it is not a regular file");
-    checkAccess(file, constants.W_OK);
     return readTextFile(file);
   });
   if (text.trim()) await KubeconfigDocument.read(file, text);

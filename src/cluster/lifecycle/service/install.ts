@@ -19,6 +19,7 @@ import { isSamePath } from "../../../platform/real-path.ts";
 import { isDeno } from "../../../platform/runtime/name.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
+import { whyUnwritable } from "../../../platform/writable.ts";
 import { QUORUM_STEP } from "../../control-plane/machines/membership.ts";
 import { roleOf } from "../../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../model/data-dir.ts";
@@ -111,6 +112,10 @@ export function checkUnit(root: string, init: InitSystem, service: Service): voi
     !findInstalledServices([service], root, init.unitFile).includes(service)
   )
     throw new UsageError(`${file} was not created by 'kubun install': move it away first`);
+  for (const path of [INSTALLED_EXECUTABLE, file, settingsFileOf(service.name)]) {
+    const reason = whyUnwritable(dirname(underRoot(root, path)), "directory");
+    if (reason) throw new UsageError(`${path} cannot be written, because ${reason}: correct that`);
+  }
 }
 
 function writeUnit(root: string, init: InitSystem, service: Service, undo: Undo): void {
