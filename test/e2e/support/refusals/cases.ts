@@ -1,5 +1,9 @@
 // What makes each check of a start refuse, and how a user follows what it prints.
+
+import { dirname } from "node:path";
 import type { CheckName } from "../../../../src/cluster/lifecycle/decision.ts";
+import { INSTALLED_EXECUTABLE } from "../../../../src/cluster/lifecycle/service/service.ts";
+import { executable } from "../../../../src/testing/executable.ts";
 import { root } from "../tools.ts";
 import type { WayName } from "./ways.ts";
 
@@ -11,6 +15,8 @@ export interface Case {
   isCrossed?: true;
   /** Only a cluster that this release has created is refused. */
   release?: "0.9.0";
+  /** A script of the user's before the cluster's creation. */
+  prepared?: string;
   /** Flags of the cluster's creation. */
   created?: string;
   /** Scripts while the cluster runs: with kubectl, as its user, and as root. */
@@ -19,6 +25,9 @@ export interface Case {
   /** As root, once the cluster is stopped, unless it `staysUp`. */
   fault?: string;
   staysUp?: true;
+  /** Whether the fault comes while the cluster runs, and the previews must fail before it stops. */
+  isEarly?: true;
+  needsNativeBuild?: true;
   /** Flags of the refused start, of which `doctor` knows nothing. */
   flags?: string;
   /** Whether the start goes on, so that the user can repair the cluster, and then fails. */
@@ -47,8 +56,20 @@ const editRecord = (change: string): string =>
   `${process.execPath} -e 'const file = Bun.file(process.argv[1]); const record = await file.json(); ${change}; await Bun.write(file, JSON.stringify(record))' $DIR/cluster.json`;
 
 const listen = (port: number): string =>
-  `${process.execPath} -e 'Bun.listen({ hostname: "0.0.0.0", port: ${port}, socket: { data() {} } }); await Bun.write("listens", "")' >/dev/null 2>&1 </dev/null &
-  until [ -e listens ]; do sleep 0.05; done`;
+  `${process.execPath} -e 'Bun.listen({ hostname: "0.0.0.0", port: ${port}, socket: { data() {} } }); await Bun.write("listens-${port}", "")' >/dev/null 2>&1 </dev/null &
+  until [ -e listens-${port} ]; do sleep 0.05; done`;
+
+/** A directory of the user's, in which `dir` is a directory and `file` a regular file. */
+const FILES = "$HOME/files";
+const MAKE_FILES = `mkdir -p ${FILES}/dir; touch ${FILES}/file
+  echo '{ apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{ level: None }] }' >${FILES}/policy.yaml`;
+const REPLACE_DIR = "cd $USER_HOME/files; mv dir moved; touch dir";
+const RESTORE_DIR = "cd $USER_HOME/files; rm dir; mv moved dir";
+const audited = (path: string): string =>
+  `--apiserver-arg audit-policy-file=${FILES}/policy.yaml --apiserver-arg audit-log-path=${FILES}/${path}`;
+
+const withNode = [...clusters, "worker", "components"] as const;
+const programFile = (name: string): string => `$(readlink -f $(command -v ${name}))`;
 
 const ONLY_OWN_NAMESPACE = `kubectl apply -f - <<END
 ---
@@ -59,14 +80,32 @@ export const HELLO = `kubectl apply -f ${root}/examples/hello; kubectl rollout s
 
 const withoutPolicies = { flags: /do without them by (--allow-unenforced-policies)/g };
 
+const IN_NODE = "kubun hosts exec --name dev dev-control-plane --";
+
 const staticPodFlag = {
   title: "a static pod has a restriction that kubun lacks",
   refuses: ["kind"],
-  running: `kubun hosts exec --name dev dev-control-plane -- sed -i 's/^\\( *\\)- kube-apiserver$/&\\n\\1- --max-connection-bytes-per-sec=1000000/' /etc/kubernetes/manifests/kube-apiserver.yaml`,
+  running: `${IN_NODE} sed -i 's/^\\( *\\)- kube-apiserver$/&\\n\\1- --max-connection-bytes-per-sec=1000000/' /etc/kubernetes/manifests/kube-apiserver.yaml`,
   startsAnyway: true,
   refusal: /kube-apiserver\.yaml: .*max-connection-bytes-per-sec/,
   remedy: { commands: LINES },
 } satisfies Case;
+
+/** The remedy leaves the file edited, so that a valid edit is seen to pass. */
+const kubeletFile = (name: string, path: string, line: string): Case => ({
+  title: `the kubelet's ${name} on a node has an invalid value`,
+  refuses: ["kind"],
+  fault: `${IN_NODE} sh -c 'echo "${line}" >>${path}'`,
+  isEarly: true,
+  startsAnyway: true,
+  refusal: /config\.yaml or the kubelet's flags: .*max-?pods/i,
+  remedy: {
+    words: [
+      /correct it in '\S*kubun hosts exec .*dev-control-plane/,
+      `${IN_NODE} sed -i s/many/50/ ${path}; ${IN_NODE} systemctl restart kubelet`,
+    ],
+  },
+});
 
 const invalidCorefile = {
   title: "the Corefile is invalid",
@@ -126,6 +165,14 @@ export const cases: Record<CheckName, readonly Case[]> = {
       refusal: /user-files\/config/,
       remedy: { words: [/correct it, or choose another file/, "rm /run/user-files/config"] },
     },
+    {
+      title: "the kubeconfig is below a file",
+      refuses: ["named", "service"],
+      prepared: MAKE_FILES,
+      flags: `--kubeconfig ${FILES}/file/config`,
+      refusal: /files\/file\/config cannot be written, because \S+ is a file/,
+      remedy: { words: [/choose another file with --kubeconfig/, ""] },
+    },
   ],
   format: [
     {
@@ -152,6 +199,46 @@ export const cases: Record<CheckName, readonly Case[]> = {
       flags: "--manifests /run/manifests",
       refusal: /no such directory/,
       remedy: { words: [/create it/, "mkdir /run/manifests"], flags: /(--manifests \S+):/g },
+    },
+    {
+      title: "the audit log is below a file",
+      refuses: ["named", "rootless", "service"],
+      prepared: MAKE_FILES,
+      flags: audited("file/audit.log"),
+      refusal: /audit-log-path=\S+ cannot be written, because \S+files\/file is a file/,
+      remedy: { words: [/name another file with --apiserver-arg audit-log-path=FILE/, ""] },
+    },
+    {
+      title: "the directory of the saved audit log has become a file",
+      refuses: ["named"],
+      prepared: MAKE_FILES,
+      created: audited("dir/audit.log"),
+      fault: REPLACE_DIR,
+      refusal: /audit-log-path=\S+ cannot be written, because \S+files\/dir is a file/,
+      remedy: { words: [/correct that/, RESTORE_DIR] },
+    },
+    {
+      title: "the audit policy is below a file",
+      refuses: ["named"],
+      prepared: MAKE_FILES,
+      flags: `--apiserver-arg audit-policy-file=${FILES}/file/policy.yaml`,
+      refusal: /--audit-policy-file=\S+files\/file\/policy.yaml/,
+      remedy: { words: [/not a directory/, ""] },
+    },
+    {
+      title: "the user may not write to the backups' directory",
+      refuses: ["rootless"],
+      flags: "--backup-schedule @daily --backup-to /usr/backups",
+      refusal: /--backup-to \/usr\/backups cannot be written, because this user may not/,
+      remedy: { words: [/name a directory/, ""] },
+    },
+    {
+      title: "the directory of the pods' logs is below a file",
+      refuses: ["named", "worker"],
+      prepared: MAKE_FILES,
+      flags: `--kubelet-arg pod-logs-dir=${FILES}/file/logs`,
+      refusal: /pod-logs-dir=\S+ cannot be written, because \S+ is a file/,
+      remedy: { words: [/name another directory/, ""] },
     },
     {
       title: "a saved flag is invalid",
@@ -218,6 +305,51 @@ export const cases: Record<CheckName, readonly Case[]> = {
       fault: "rm /dev/net/tun",
       refusal: /cannot open \/dev\/net\/tun/,
       remedy: { words: [/\/dev\/net\/tun/, "mknod -m 666 /dev/net/tun c 10 200"] },
+    },
+  ],
+  directories: [
+    {
+      title: "the data directory is read-only",
+      refuses: [...clusters, "worker"],
+      fault: "mount --bind -o ro $DIR $DIR",
+      refusal: /can't be used, because \S+ is on a read-only file system/,
+      remedy: { words: [/correct that/, "umount $DIR"] },
+    },
+    {
+      title: "the sockets' directory is read-only",
+      refuses: ["named", "worker"],
+      fault: "mkdir -p /run/kubun; mount -t tmpfs -o ro tmpfs /run/kubun",
+      refusal: /sockets cannot be created in \/run\/kubun/,
+      remedy: { words: [/make it writable/, "umount /run/kubun"] },
+    },
+    {
+      title: "the directory of a new cluster has other files",
+      refuses: ["service"],
+      prepared: MAKE_FILES,
+      running: "kubun uninstall --purge up",
+      staysUp: true,
+      flags: `--data-dir ${FILES}`,
+      refusal: /is not empty and holds no cluster/,
+      remedy: { words: [/choose another directory/, ""] },
+    },
+    {
+      title: "the program cannot be installed",
+      refuses: ["service"],
+      fault: `mount -t tmpfs -o ro tmpfs ${dirname(INSTALLED_EXECUTABLE)}`,
+      flags: "--tls-san a.example",
+      refusal: /kubun cannot be written, because \S+ is on a read-only file system/,
+      remedy: { words: [/correct that/, `umount ${dirname(INSTALLED_EXECUTABLE)}`] },
+    },
+  ],
+  "last kubeconfig": [
+    {
+      title: "the last kubeconfig is no longer one",
+      refuses: ["named", "rootless"],
+      prepared: MAKE_FILES,
+      created: `--kubeconfig ${FILES}/dir/config`,
+      fault: "echo '[' >$USER_HOME/files/dir/config",
+      refusal: /dir\/config is not a kubeconfig/,
+      remedy: { words: [/correct it/, "rm $USER_HOME/files/dir/config"] },
     },
   ],
   ports: [
@@ -295,6 +427,38 @@ export const cases: Record<CheckName, readonly Case[]> = {
       refusal: /pods of this user get no cgroups/,
       remedy: { flags: /add (--allow-unenforced-limits)/g },
     },
+    {
+      title: "BusyBox's ip comes first in PATH",
+      refuses: withNode,
+      running:
+        "mkdir tools; ln -s $(command -v busybox) tools/ip; echo 'PATH=$PWD/tools:$PATH' >environment",
+      refusal: /tools\/ip lacks options that kubun needs/,
+      remedy: { words: [/put \/\S+ before \S+tools in PATH/, "rm $USER_HOME/environment"] },
+    },
+    {
+      title: "runc does not run",
+      refuses: ["named", "kind", "worker"],
+      fault: `mount --bind /bin/false ${programFile("runc")}`,
+      refusal: /runc does not run/,
+      remedy: { words: [/install a current version/, `umount ${programFile("runc")}`] },
+    },
+    {
+      title: "conmon is missing, and no package manager is there",
+      refuses: ["named"],
+      fault: `echo ${programFile("conmon")} ${programFile("apt-get")} >hidden
+        for file in $(cat hidden); do mount --bind /dev/null $file; done`,
+      refusal: /conmon.* records the logs/,
+      remedy: { words: [/Install them/, "umount $(cat hidden)"] },
+    },
+    {
+      title: "the executable is cut off",
+      refuses: ["named"],
+      needsNativeBuild: true,
+      running: `mkdir cut; head -c -1000 ${executable} >cut/kubun; chmod +x cut/kubun
+        echo 'PATH=$PWD/cut:$PATH' >environment`,
+      refusal: /the kubun executable is damaged/,
+      remedy: { words: [/install it again/, `cp ${executable} cut/kubun`] },
+    },
   ],
   "kube-proxy": [
     {
@@ -355,6 +519,20 @@ export const cases: Record<CheckName, readonly Case[]> = {
       refusal: /--port 7443 is in use/,
       remedy: { words: [/such as 7444/, ""] },
     },
+    {
+      title: "the machine gets an address in the pod CIDR",
+      refuses: ["named"],
+      fault: "ip address add 10.244.0.77/24 dev eth0",
+      isEarly: true,
+      refusal: /where this cluster's pods are, .*eth0/,
+      remedy: {
+        words: [
+          /disconnect that first, or make another cluster with another --name/,
+          `kubun up --name other --detach; kubun down --name other --purge
+          ip address del 10.244.0.77/24 dev eth0`,
+        ],
+      },
+    },
   ],
   "other machines": [
     {
@@ -378,7 +556,11 @@ export const cases: Record<CheckName, readonly Case[]> = {
       remedy: { commands: LINES },
     },
   ],
-  "static pods": [staticPodFlag],
+  "node files": [
+    staticPodFlag,
+    kubeletFile("config.yaml", "/var/lib/kubelet/config.yaml", "maxPods: many"),
+    kubeletFile("extra arguments", "/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--max-pods=many"),
+  ],
   manifests: [
     {
       title: "a manifest is invalid",
@@ -393,3 +575,27 @@ export const cases: Record<CheckName, readonly Case[]> = {
     },
   ],
 };
+
+/** What refuses no start, but must not pass in silence. */
+export interface Caution {
+  title: string;
+  ways: readonly WayName[];
+  /** As root, once the cluster is stopped. */
+  fault: string;
+  warning: RegExp;
+}
+
+export const cautions: readonly Caution[] = [
+  {
+    title: "the API server's port has been taken",
+    ways: ["named", "service"],
+    fault: listen(6443),
+    warning: /the apiserver gets port 6444, because/,
+  },
+  {
+    title: "the machine gets an address in the Service CIDR",
+    ways: ["named", "service"],
+    fault: "ip address add 10.96.0.77/24 dev eth0",
+    warning: /where this cluster's Services are, holds 10\.96\.0\./,
+  },
+];

@@ -98,7 +98,7 @@ export class Site implements AsyncDisposable {
 
   /** Runs a script as the cluster's user. `stdout` has both streams. */
   run(script: string, flags = ""): Promise<Result> {
-    const full = `exec 2>&1; unset KUBECONFIG; ${NO_DOWNLOAD}; DIR=${this.way.dir} FLAGS='${flags}'\n${script}`;
+    const full = `exec 2>&1; unset KUBECONFIG; ${NO_DOWNLOAD}; DIR=${this.way.dir} FLAGS="${flags}"\n${script}`;
     const command = this.#home ? userCommand(this.#home, full) : ["sh", "-ec", full];
     return this.host.run(command, { timeout: 240_000 });
   }
