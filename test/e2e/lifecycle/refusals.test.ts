@@ -28,8 +28,10 @@ describe.skipIf(lacks(...containers, ...needs, ...inHistory))("a start", () => {
   });
   afterAll(() => network?.[Symbol.asyncDispose]());
 
-  const creatorsOf = ({ release }: Case, isFirstWay: boolean): string[] =>
-    release ? [release] : ["this version", ...(isFirstWay ? Object.keys(usedReleases) : [])];
+  const creatorsOf = ({ release, isNew }: Case, isFirstWay: boolean): string[] =>
+    release
+      ? [release]
+      : ["this version", ...(isFirstWay && !isNew ? Object.keys(usedReleases) : [])];
   const programOf = async (creator: string): Promise<readonly string[]> => {
     const commit = usedReleases[creator];
     return commit ? [await releaseExecutable(commit)] : program;

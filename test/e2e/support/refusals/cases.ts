@@ -15,6 +15,8 @@ export interface Case {
   isCrossed?: true;
   /** Only a cluster that this release has created is refused. */
   release?: "0.9.0";
+  /** Set if the refused start would create a cluster, so that no release has made it. */
+  isNew?: true;
   /** A script of the user's before the cluster's creation. */
   prepared?: string;
   /** Flags of the cluster's creation. */
@@ -327,6 +329,7 @@ export const cases: Record<CheckName, readonly Case[]> = {
       refuses: ["service"],
       prepared: MAKE_FILES,
       running: "kubun uninstall --purge up",
+      isNew: true,
       staysUp: true,
       flags: `--data-dir ${FILES}`,
       refusal: /is not empty and holds no cluster/,
