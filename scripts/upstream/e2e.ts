@@ -15,6 +15,7 @@ Starts three nodes, runs the set, and fails on each result that e2e/exceptions.t
   --suite DIR        has upstream's e2e.test, ginkgo and kubectl
   --images DIR       an OCI image layout of the suite's images, by their full names
   --kind             start the cluster with 'kubun kind', instead of 'kubun up'
+  --manifests PATH   a file or directory to apply first
   --focus REGEXP     run only the set's specs whose names match
   --sample DURATION  run specs in random order for this long, such as 20m
   --procs N          specs at a time (default 14)
@@ -49,6 +50,7 @@ const { values, positionals } = parseArgs({
     suite: { type: "string" },
     images: { type: "string" },
     kind: { type: "boolean", default: false },
+    manifests: { type: "string" },
     focus: { type: "string" },
     sample: { type: "string" },
     procs: { type: "string", default: "14" },
@@ -68,6 +70,7 @@ if (values.kind && flags.length > 0) refuse(`--kind cannot apply ${flags.join(" 
 if (process.getuid?.() !== 0) refuse("run this as root");
 const suite = visiblePath("suite", values.suite, ["e2e.test", "ginkgo", "kubectl"]);
 const images = visiblePath("images", values.images, ["index.json"]);
+const manifests = values.manifests && visiblePath("manifests", values.manifests, [""]);
 const defaultOut = join(import.meta.dir, "../../.cache/upstream-e2e", name);
 const out = visiblePath("out", values.out ?? defaultOut, []);
 
@@ -81,7 +84,20 @@ async function run(): Promise<number> {
   copyFileSync(process.env.KUBUN_PROGRAM ?? (await buildExecutable(undefined)), program);
   mkdirSync(out, { recursive: true });
   const { kind: isKind, focus, sample, procs } = values;
-  const plan: Plan = { set, suite, images, out, dir, program, flags, isKind, focus, sample, procs };
+  const plan: Plan = {
+    set,
+    suite,
+    images,
+    manifests,
+    out,
+    dir,
+    program,
+    flags,
+    isKind,
+    focus,
+    sample,
+    procs,
+  };
   const sandbox = cleanUp.use(new Sandbox(CPU_WEIGHT));
   const command = [process.execPath, join(import.meta.dir, "e2e/run.ts"), JSON.stringify(plan)];
   const child = Bun.spawn(sandbox.wrap(command, false), {

@@ -8,6 +8,8 @@ export interface Plan {
   set: SpecSet;
   suite: string;
   images: string;
+  /** What to apply before the specs run. */
+  manifests: string | undefined;
   /** Where the report and the logs stay. */
   out: string;
   /** A temporary directory. */

@@ -102,6 +102,10 @@ async function run(): Promise<boolean> {
     console.error(`The cluster did not start:\n${readFileSync(join(out, "start.log"), "utf8")}`);
     return false;
   }
+  if (plan.manifests) {
+    const kubectl = [join(suite, "kubectl"), `--kubeconfig=${kubeconfig}`];
+    await mustRun([...kubectl, "apply", "--server-side", `--filename=${plan.manifests}`]);
+  }
   console.log(`The cluster is up. Follow the specs in ${join(out, "e2e.log")}`);
   rmSync(reportFile, { force: true });
   const hasNfs = await canMountNfs();
