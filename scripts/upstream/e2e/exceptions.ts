@@ -14,6 +14,12 @@ const failures: readonly Exception[] = [
     message: /terminated with exit code/,
     reason: "looks for /var/lib/kubelet, and for a process named kubelet",
   },
+  {
+    outcome: "fails",
+    spec: /Pod requesting a RuntimeClass with scheduling with taints/,
+    message: /expected pod to be not pending/,
+    reason: "needs the runtime handler test-handler of containerd's configuration file",
+  },
 ];
 
 /** These specs run on kind. */
@@ -35,6 +41,7 @@ const skipsOnKindToo: readonly (readonly [message: RegExp, reason: string])[] = 
   [/Only supported for providers/, "needs a cloud"],
   [/Only supported for node OS distro/, "needs Ubuntu or Windows"],
   [/Requires (>= \d+ zones|more than one zone)/, "needs several zones"],
+  [/Need at least 3 schedulable nodes/, "needs three nodes that take pods"],
   [/is on localhost and would not be proxied/, "needs an API server that is not on loopback"],
   [/expected SelfSubjectReview API group\/version/, "needs an alpha or beta API"],
   [/until flakiness is resolved/, "is turned off in upstream's source"],
