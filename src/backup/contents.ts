@@ -15,6 +15,8 @@ export interface Contents {
   missing: Map<string, string>;
   /** The IDs and names of its images. */
   images: string[];
+  /** The images that belong in it and are not, each with the reason. */
+  missingImages: Map<string, string>;
   /** The images that its workloads name and that it lacks. */
   absentImages: string[];
 }
@@ -41,6 +43,11 @@ export function contentsOf({ header, index }: Outline): Contents {
         .map(({ name, why }) => [name, why] as const),
     ]),
     images,
+    missingImages: new Map(
+      parts
+        .filter((part) => part.type === "missing images")
+        .flatMap(({ names, why }) => names.map((name) => [name, why] as const)),
+    ),
     absentImages: (header.images?.absent ?? []).filter(
       (name) => !images.some((each) => refersTo(name, each)),
     ),

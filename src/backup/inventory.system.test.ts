@@ -57,13 +57,14 @@ test("only a bound volume that belongs in the data directory can be lost", async
   ];
   const inventory = async () =>
     surveyOf(dir, objects).volumes(
-      await findSources(dir, cluster, new Map(), new AsyncDisposableStack()),
+      await findSources(dir, cluster, surveyOf(dir, objects), new AsyncDisposableStack()),
     );
   expect((await inventory()).lost).toEqual(["pvc-a", "pvc-b"]);
   write(dir.file("node/volumes/pvc-a/table"));
+  write(dir.file("node/volumes/pvc-b_old/table"));
   const volumes = await inventory();
   expect(volumes).toEqual({
-    held: ["pvc-a"],
+    held: ["pvc-a", "pvc-b_old"],
     absent: ["pvc-b", "pvc-joined", "pvc-released", "nfs", "disk"],
     lost: ["pvc-b"],
   });

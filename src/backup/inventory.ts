@@ -9,7 +9,7 @@ import { isWorkloadKey, NamedImages, refersTo } from "../cluster/images/needed.t
 import { REAL_NODES_SELECTOR } from "../cluster/images/real-nodes.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
-import { nodeNames } from "../cluster/model/node-layout.ts";
+import { nodeNames, volumeNameOf } from "../cluster/model/node-layout.ts";
 import { writableVolumesOf } from "../cluster/model/source-use.ts";
 import {
   isEncrypted,
@@ -19,7 +19,7 @@ import {
 } from "../cluster/model/stored-object.ts";
 import { editEncrypted } from "./encryption.ts";
 import type { HostPaths } from "./host-paths.ts";
-import { volumesIn } from "./missing.ts";
+import { volumeDirsOf } from "./missing.ts";
 import { provisionedDirectoryOf } from "./provisioned.ts";
 import type { MachineSources } from "./read-volumes.ts";
 import { decodeStoredObject } from "./separate.ts";
@@ -40,11 +40,11 @@ export interface FarVolume {
 
 /** What a cluster's objects name. */
 export class Survey {
-  /** The names of those that are not being deleted. */
-  readonly namespaces: string[] = [];
+  /** Of those that are not being deleted. */
+  readonly namespaceUids: [name: string, uid: string][] = [];
   readonly #dir: DataDir;
   readonly #cluster: ClusterFile;
-  readonly #volumesAtStart: ReadonlySet<string>;
+  readonly #directoriesAtStart: readonly string[];
   /** Undefined for one that cannot be decrypted. */
   readonly #volumes = new Map<string, core.PersistentVolume | undefined>();
   readonly #nodes: core.Node[] = [];
@@ -57,7 +57,7 @@ export class Survey {
   constructor(dir: DataDir, cluster: ClusterFile) {
     this.#dir = dir;
     this.#cluster = cluster;
-    this.#volumesAtStart = volumesIn(dir, cluster);
+    this.#directoriesAtStart = volumeDirsOf(dir, cluster);
   }
 
   add(objects: readonly StoredObject[]): void {
@@ -91,14 +91,19 @@ export class Survey {
     );
   }
 
-  /** Whether the cluster has a real node on another machine. */
-  get hasOtherNodes(): boolean {
-    const own = nodeNames(this.#cluster);
+  /** With their lists of images. */
+  get realNodes(): core.Node[] {
     const isReal = parseLabelSelector(REAL_NODES_SELECTOR);
-    return this.#nodes.some(
-      ({ metadata }) => !own.includes(metadata.name!) && isReal.matches(metadata.labels),
-    );
+    return this.#nodes.filter(({ metadata }) => isReal.matches(metadata.labels));
   }
+
+  /** A directory whose name only resembles that of a volume's keeps its own. */
+  readonly volumeNameOf = (directory: string): string => {
+    const name = volumeNameOf(directory);
+    const volume = this.#volumes.get(name);
+    const own = volume && provisionedDirectoryOf(volume, this.#cluster);
+    return own && own !== directory ? directory : name;
+  };
 
   get hostPaths(): HostPaths {
     return this.#hasUnknownWorkloads ? new Map([["/", true]]) : this.#hostPaths;
@@ -136,8 +141,9 @@ export class Survey {
   }
 
   #provisionedBesides(held: ReadonlySet<string>): FarVolume[] {
+    const atStart = new Set(this.#directoriesAtStart.map(this.volumeNameOf));
     return [...this.#volumes].flatMap(([name, volume]) => {
-      if (held.has(name) || this.#volumesAtStart.has(name)) return [];
+      if (held.has(name) || atStart.has(name)) return [];
       if (!volume || !provisionedDirectoryOf(volume, this.#cluster)) return [];
       const node = this.#nodes.find((each) => volumeMatchesNode(volume, each))?.metadata.name;
       return { name, node, isBound: volume.status?.phase === "Bound" };
@@ -153,10 +159,12 @@ export class Survey {
       if (volume && !provisionedDirectoryOf(volume, this.#cluster))
         this.#addHostPath((volume.spec.hostPath ?? volume.spec.local)?.path, true);
     } else if (key.startsWith(NAMESPACE_KEY)) {
-      if (!decoded?.metadata?.deletionTimestamp)
-        this.namespaces.push(key.slice(NAMESPACE_KEY.length));
+      const name = key.slice(NAMESPACE_KEY.length);
+      const { uid = name, deletionTimestamp } = decoded?.metadata ?? {};
+      if (!deletionTimestamp) this.namespaceUids.push([name, uid]);
     } else if (key.startsWith(NODE_KEY)) {
-      if (decoded?.metadata) this.#nodes.push({ metadata: decoded.metadata } as core.Node);
+      const { metadata, status } = (decoded ?? {}) as Partial<core.Node>;
+      if (metadata) this.#nodes.push({ metadata, status: { images: status?.images } } as core.Node);
     } else if (decoded?.metadata) this.#addWorkload(decoded);
     else this.#hasUnknownWorkloads = true;
   }

@@ -49,7 +49,7 @@ export function markingMissingData(
   dir: DataDir,
   cluster: ClusterFile,
 ): (object: StoredObject) => StoredObject {
-  const copied = volumesIn(dir, cluster);
+  const copied = new Set(volumeDirsOf(dir, cluster).map(volumeNameOf));
   const prefix = storePrefixOf(cluster);
   const isOnNode = (path: string): boolean =>
     cluster.isolateNodes
@@ -119,10 +119,10 @@ export function recordImages(
     note(`The backup lacks these local images; build or import them: ${localImages.join(", ")}.`);
 }
 
-/** The names of the PersistentVolumes that have a directory in a data directory. */
-export function volumesIn(dir: DataDir, cluster: ClusterFile): Set<string> {
+/** The names of the volumes' directories in a data directory. */
+export function volumeDirsOf(dir: DataDir, cluster: ClusterFile): string[] {
   const parents = [...nodeHomes(dir, cluster).map(volumesDirOf), dir.file(RESTORED_VOLUMES_DIR)];
-  return new Set(parents.flatMap(volumeDirsIn).map(volumeNameOf));
+  return parents.flatMap(volumeDirsIn);
 }
 
 /** Tells the user of a restore or clone about the volumes of other machines. */

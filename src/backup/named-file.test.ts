@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, setSystemTime, test } from "bun:test";
 import { lstatSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import type { Ages } from "./ages.ts";
 import { encodeArchive, readOutline } from "./archive.ts";
 import { contentsOf } from "./contents.ts";
 import { type BackupLocation, openLocation, s3Location } from "./location.ts";
@@ -18,7 +19,7 @@ afterAll(async () => {
   await s3[Symbol.asyncDispose]();
 });
 
-/** SIZE of the one volume, SIZE@MARK, "missing", "bare" without volumes, or another cluster's #ID. */
+/** SIZE of the one volume, SIZE@BIRTH, "missing", "bare" without volumes, or another cluster's #ID. */
 type Step = number | string;
 
 let time = Date.UTC(2030, 0);
@@ -26,14 +27,17 @@ let time = Date.UTC(2030, 0);
 async function backUp(location: BackupLocation, step: Step, version: number, name = "f") {
   time += 1000;
   setSystemTime(time);
-  const [size, mark = "first"] = String(step).split("@");
+  const [size, born = 0] = String(step)
+    .split("@")
+    .map((each) => Number(each) || 0);
+  const ages: Ages = { unit: 1, last: born, bytes: [[born, size!]] };
   const id = String(step).startsWith("#") ? String(step) : settings.id;
   const header = { ...headerOf({ ...settings, id }, step !== "bare"), localImages: [`${version}`] };
   if (header.hasVolumes) header.volumes = { held: ["v"], absent: [], lost: [] };
   const part: IndexPart =
     step === "missing"
       ? { type: "missing", name: "v", why: "" }
-      : { type: "volume", name: "v", size: Number(size) || 0, mark };
+      : { type: "volume", name: "v", size: size!, ages };
   const index = header.hasVolumes ? [part] : [];
   const content = encodeArchive(stream<BackupPart>(header, ...index));
   const contents = () => contentsOf({ header, index });
@@ -58,13 +62,13 @@ describe.each([
   ["S3", () => s3Location(new Bucket("backups", s3.settings), `${time}/`)],
 ])("a named backup in %s", (_, open) => {
   test.each<[string, Step[], string]>([
-    ["replaces one with no more data", [0, 100, 10], "f=3"],
+    ["replaces one with less than twice its data", [0, 100, 51], "f=3"],
     ["leaves the good one if it fails", [100, "missing", "missing"], "f=1 f.incomplete=3"],
     ["replaces both once it succeeds", [100, "missing", 100], "f=3"],
     ["replaces an incomplete one", ["missing", "missing"], "f=2"],
     ["keeps the last one before a volume was emptied", [100, 100, 0, 0], "f=4 f.replaced=2"],
-    ["keeps one with ten times its data, until that is back", [100, 9, 9, 50], "f=4"],
-    ["keeps one of another directory", [100, "100@b", "100@b"], "f=3 f.replaced=1"],
+    ["keeps one with twice its data, until that is back", [100, 50, 50, 51], "f=4"],
+    ["keeps one whose files were replaced", [100, "900@1", "900@1"], "f=3 f.replaced=1"],
     ["keeps one with volumes", [100, "bare", "bare"], "f=3 f.replaced=1"],
     ["replaces one without volumes", ["bare", 100], "f=2"],
     ["keeps one of each other cluster", [100, "#b", 100, "#b", 100], "f=5 f.replaced=4"],
@@ -73,9 +77,9 @@ describe.each([
   });
 });
 
-test("of many earlier directories, the last three and the largest are kept", async () => {
-  const steps = ["20@a", "90@b", "30@c", "30@d", "30@e", "30@f", "30@g", "30@h"];
-  expect((await filesAfter(inDirectory(), steps)).match(/\d/g)!.join("")).toBe("82567");
+test("of many earlier states, the first, the largest and the last three are kept", async () => {
+  const steps = [20, 30, 90, 30, 30, 30, 30, 30].map((size, i) => `${size}@${i}`);
+  expect((await filesAfter(inDirectory(), steps)).match(/\d/g)!.join("")).toBe("813567");
 });
 
 test("a name that has the backups of too many clusters is refused, except to those", async () => {

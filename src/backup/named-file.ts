@@ -19,7 +19,7 @@ export interface NewBackup {
 }
 
 /** The backups at a name and beside it, newest first. */
-async function readFamily(location: BackupLocation, name: string): Promise<Stored[]> {
+export async function readFamily(location: BackupLocation, name: string): Promise<Stored[]> {
   const isBeside = new RegExp(`^${RegExp.escape(name)}\\.(replaced|incomplete)-\\d+$`);
   const beside = (await listIfAllowed(location)).filter((each) => isBeside.test(each));
   const isEmpty = (await location.head(name, 1))?.length === 0;
@@ -84,7 +84,7 @@ export async function writeNamedBackup(
     const time = Date.now();
     clash = { old: `${name}.replaced-${time}` };
     message = `${path} ${describeKept(old, newest, selection.spared.get(name))}, so it is kept as ${location.displayPath(clash.old)}.`;
-    if (old && newest.missing.size > 0) {
+    if (old && newest.missing.size + newest.missingImages.size > 0) {
       clash.new = `${name}.incomplete-${time}`;
       message = `${path} is unchanged, because the new backup is incomplete.`;
     }

@@ -43,8 +43,8 @@ async function* read(
   request: ReadRequest,
 ): AsyncGenerator<BackupPart> {
   if ("volumes" in request) {
-    const sources = provisionedSources(home, RESTORED_VOLUMES_DIR).filter(({ volumes }) =>
-      request.volumes.includes(volumes[0]!.name),
+    const sources = provisionedSources(home, undefined, RESTORED_VOLUMES_DIR).filter(
+      ({ volumes }) => request.volumes.includes(volumes[0]!.name),
     );
     return yield* readVolumes(dir, cluster, [[home, sources]]);
   }

@@ -39,7 +39,14 @@ class Backups {
   };
 
   add(day: number, fields: Partial<BackupHeader> = {}): this {
-    const header = { type: "header", cluster, hasVolumes: true, ...fields } as BackupHeader;
+    const takenAt = new Date(Date.UTC(2030, 0, day)).toISOString();
+    const header = {
+      type: "header",
+      cluster,
+      takenAt,
+      hasVolumes: true,
+      ...fields,
+    } as BackupHeader;
     const held = fields.volumes?.held ?? [];
     this.files.set(day, [
       header,
@@ -138,20 +145,22 @@ test("--keep keeps the backups of a lost volume, until it is back or deleted", a
   expect(await remaining(1, {}, lost, lost)).toEqual([1, 3]);
   expect(await remaining(2, whole, whole, released, released, released)).toEqual([2, 4, 5]);
   expect(await remaining(1, whole, lost, whole)).toEqual([3]);
-  expect(await remaining(1, whole, lost, deleted)).toEqual([3]);
+  expect(await remaining(1, whole, lost, deleted)).toEqual([1, 2, 3]);
 });
 
-test("--keep keeps the last backups before three deletions, for 14 days", async () => {
+test("--keep keeps the last backup before each deletion, for 14 days from the next", async () => {
   const on = (day: number, namespaces: string, ...held: string[]): Partial<BackupHeader> => ({
     takenAt: new Date(Date.UTC(2030, 0, day)).toISOString(),
-    namespaces: [...namespaces],
+    namespaceUids: [...namespaces].map((name) => [name.toLowerCase(), name]),
     volumes: { held, absent: [], lost: [] },
   });
-  expect(await remaining(1, on(1, "ab"), on(2, "ab"), on(3, "a"), on(15, "a"))).toEqual([2, 4]);
-  expect(await remaining(1, on(1, "a", "v"), on(2, "a"), on(14, "a"))).toEqual([1, 3]);
-  expect(await remaining(1, on(1, "ab", "v"), on(2, "a"), on(15, "a"))).toEqual([3]);
+  expect(await remaining(1, on(1, "ab"), on(2, "ab"), on(3, "a"), on(16, "a"))).toEqual([2, 4]);
+  expect(await remaining(1, on(1, "a", "v"), on(40, "a"), on(53, "a"))).toEqual([1, 3]);
+  expect(await remaining(1, on(1, "ab", "v"), on(2, "a"), on(16, "a"))).toEqual([3]);
   expect(await remaining(1, on(1, "ab", "v"), on(2, "a"), on(3, "ab", "v"))).toEqual([3]);
-  expect(await remaining(1, ...[..."abcde"].map((name) => on(1, name)))).toEqual([2, 3, 4, 5]);
+  // A capital stands for another namespace of the same name.
+  expect(await remaining(1, on(1, "a"), on(2, "A"), on(3, "A"))).toEqual([1, 3]);
+  expect(await remaining(1, ...[..."abcde"].map((name) => on(1, name)))).toEqual([1, 2, 3, 4, 5]);
 });
 
 test("--keep keeps the last backup that the kubun before an upgrade can restore", async () => {

@@ -36,6 +36,19 @@ export async function readAllStored(
   return all;
 }
 
+/** A cluster's backups in a directory, newest first. */
+export const readSeries = (
+  location: BackupLocation,
+  names: readonly string[],
+  { id }: Pick<ClusterFile, "id">,
+  onUnreadable?: (error: Error) => void,
+): Promise<Stored[]> =>
+  readAllStored(
+    location,
+    newestFirst(names, id).map(({ name }) => name),
+    onUnreadable,
+  );
+
 /**
  * Deletes a cluster's oldest backups, so that `keep` remain that have the same parts as `newest`.
  * retention.ts has the rules. One that cannot be read is neither counted nor deleted.
@@ -55,9 +68,10 @@ export async function pruneBackups(
       `${location.displayPath(newest)} is missing after it was written, so no older backup was deleted`,
     );
   const contents = await readStored(location, newest);
-  const others = await readAllStored(
+  const others = await readSeries(
     location,
-    newestFirst(names, cluster.id).flatMap(({ name }) => (name === newest ? [] : name)),
+    names.filter((name) => name !== newest),
+    cluster,
     ({ message }) => note(`Keeping a backup that cannot be read: ${message}`),
   );
   const { obsolete, spared } = selectObsolete(contents, others, keep, hasSameParts);

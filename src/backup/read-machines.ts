@@ -8,23 +8,24 @@ import { refersTo } from "../cluster/images/needed.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { RESTORED_IMAGES_PREFIX, RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
+import { nodeNames } from "../cluster/model/node-layout.ts";
 import { isWithin } from "../platform/is-within.ts";
+import { imagesOnlyOn } from "./far-images.ts";
 import type { FarVolume } from "./inventory.ts";
 import type { ReadRequest } from "./node-calls.ts";
 import type { VolumePart } from "./read-volumes.ts";
 import type { RunningCluster } from "./running-cluster.ts";
-import { type BackupPart, latin1, type SavedImages } from "./state.ts";
+import { type BackupPart, latin1, type MissingImages, type SavedImages } from "./state.ts";
 
 export interface Wanted {
   volumes: readonly FarVolume[];
   /** The names and IDs that workloads name, and this machine lacks. */
   images: readonly string[];
-  /** Whether there is another machine that may have such images. */
-  hasOtherNodes?: boolean;
-  note(line: string): void;
+  /** The real nodes of all machines. */
+  nodes?: readonly core.Node[];
 }
 
-type Part = VolumePart | SavedImages;
+type Part = VolumePart | SavedImages | MissingImages;
 
 /** More than the files of one node. */
 const PRECOPY_IDS = 2 ** 32;
@@ -75,13 +76,19 @@ const isStillBound = ({ api }: RunningCluster, name: string): Promise<boolean> =
 class Fetch {
   /** The volumes that are neither saved nor known to be missing, with the reason so far. */
   readonly open: Map<string, string>;
+  /** The nodes that have not sent their images, with the reason so far. */
+  readonly unasked: Map<string, string>;
   readonly #wanted: Wanted;
   #images: readonly string[];
   #calls = 0;
 
-  constructor(wanted: Wanted) {
+  constructor(wanted: Wanted, ownNodes: readonly string[]) {
     this.#wanted = wanted;
     this.#images = wanted.images;
+    const far = (wanted.nodes ?? [])
+      .map(({ metadata }) => metadata.name!)
+      .filter((name) => !ownNodes.includes(name));
+    this.unasked = new Map(far.map((name) => [name, `node ${name} is not Ready`]));
     this.open = new Map(
       wanted.volumes.map(({ name, node }) => [
         name,
@@ -108,7 +115,6 @@ class Fetch {
     }
   }
 
-  /** An image that this machine lacks is usually a registry's, so a failure is only a warning. */
   async *readImages(running: RunningCluster, node: string): AsyncGenerator<Part> {
     if (this.#images.length === 0) return;
     // With the zero, these images are imported last, and take no name from this machine's.
@@ -119,14 +125,26 @@ class Fetch {
         if (part.type === "images") saved = part;
         else yield part;
     } catch (error) {
-      const why = (error as Error).message;
-      this.#wanted.note(`warning: any images that only node ${node} has are left out: ${why}.`);
+      this.unasked.set(node, `node ${node}: ${(error as Error).message}`);
       return yield { type: "discard", path: imagesDir };
     }
+    this.unasked.delete(node);
     if (!saved) return;
     const { references } = saved;
     this.#images = this.#images.filter((name) => !references.some((each) => refersTo(name, each)));
     yield saved;
+  }
+
+  /** Call it last, because any node's copy of an image will do. */
+  *missingImages(): Generator<MissingImages> {
+    const { nodes = [] } = this.#wanted;
+    const answered = nodes.filter(({ metadata }) => !this.unasked.has(metadata.name!));
+    for (const node of nodes) {
+      const why = this.unasked.get(node.metadata.name!);
+      if (why === undefined) continue;
+      const names = imagesOnlyOn(node, this.#images, answered);
+      if (names.length > 0) yield { type: "missing images", names, why };
+    }
   }
 
   async *#read(running: RunningCluster, node: string, request: ReadRequest): AsyncGenerator<Part> {
@@ -141,9 +159,9 @@ export async function* readOtherMachines(
   cluster: ClusterFile,
   wanted: Wanted,
 ): AsyncGenerator<Part> {
-  if (wanted.volumes.length === 0 && !(wanted.hasOtherNodes && wanted.images.length > 0)) return;
+  const fetch = new Fetch(wanted, nodeNames(cluster));
+  if (fetch.open.size === 0 && (fetch.unasked.size === 0 || wanted.images.length === 0)) return;
   using held = new DisposableStack();
-  const fetch = new Fetch(wanted);
   let running: RunningCluster | undefined;
   let nodes: core.Node[] = [];
   try {
@@ -153,8 +171,11 @@ export async function* readOtherMachines(
     );
     nodes = await running.realNodes();
   } catch (error) {
-    for (const { name, node } of wanted.volumes.filter((each) => each.node !== undefined))
-      fetch.open.set(name, `node ${node} is on another machine, and ${(error as Error).message}`);
+    const why = (node: string): string =>
+      `node ${node} is on another machine, and ${(error as Error).message}`;
+    for (const { name, node } of wanted.volumes)
+      if (node !== undefined) fetch.open.set(name, why(node));
+    for (const node of fetch.unasked.keys()) fetch.unasked.set(node, why(node));
   }
   const others = nodes
     .filter(isReady)
@@ -162,6 +183,7 @@ export async function* readOtherMachines(
     .filter((name) => !running!.ownNodes.includes(name));
   for (const node of others) yield* fetch.readVolumes(running!, node);
   for (const node of others) yield* fetch.readImages(running!, node);
+  yield* fetch.missingImages();
   for (const { name, isBound } of wanted.volumes) {
     const why = fetch.open.get(name);
     if (why !== undefined && isBound && (!running || (await isStillBound(running, name))))

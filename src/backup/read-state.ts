@@ -32,6 +32,8 @@ export interface ReadOptions {
   volumes: boolean;
   /** Include the images that users have added to the nodes or pushed to the cluster's registry. */
   images: boolean;
+  /** For the header. */
+  succession?: BackupHeader["succession"];
   /** Receives progress messages for the user. */
   note(line: string): void;
 }
@@ -88,7 +90,7 @@ export function checkNotDeleted(dir: DataDir, { id }: ClusterFile): void {
 export async function* readState(
   dir: DataDir,
   cluster: ClusterFile,
-  { volumes, images, note }: ReadOptions,
+  { volumes, images, succession, note }: ReadOptions,
   checkObjects?: (batches: Iterable<ObjectBatch>) => Promise<void>,
 ): AsyncGenerator<BackupPart> {
   const header = headerOf(cluster, volumes);
@@ -103,7 +105,7 @@ export async function* readState(
   await checkObjects?.(batches.read());
   await survey.decrypt();
   await using held = new AsyncDisposableStack();
-  const sources = volumes ? await findSources(dir, cluster, survey.hostPaths, held) : [];
+  const sources = volumes ? await findSources(dir, cluster, survey, held) : [];
   const isNeeded = (references: readonly string[]): boolean => survey.needsImage(references);
   // Without the images, their names are only a help.
   await using local = await LocalImages.open(dir, cluster, isNeeded).catch((error: unknown) => {
@@ -118,7 +120,8 @@ export async function* readState(
     ...header,
     hasImages: images,
     localImages: local?.names,
-    namespaces: survey.namespaces,
+    namespaceUids: survey.namespaceUids,
+    succession,
     ...inventory,
   };
   yield* batches.read();
@@ -127,8 +130,7 @@ export async function* readState(
   yield* readOtherMachines(dir, cluster, {
     volumes: inventory.volumes ? survey.farVolumes(inventory.volumes.held) : [],
     images: inventory.images?.absent ?? [],
-    hasOtherNodes: survey.hasOtherNodes,
-    note,
+    nodes: survey.realNodes,
   });
   if (!images) return;
   yield* readFiles(dir.path, hasImages);

@@ -132,6 +132,8 @@ export interface TreeOptions<Extra> {
     path: Buffer,
     stats: BigIntStats,
   ): Pick<FileEntry & { kind: "file" }, "xattrs" | "precopy"> | undefined;
+  /** Gets each entry, before its content is read. */
+  onEntry?(entry: FileEntry, stats: BigIntStats): void;
   /** Gets the status that a file or directory has once it was read. */
   afterReading?(path: Buffer, stats: BigIntStats): void;
 }
@@ -155,12 +157,14 @@ export class TreeReader<Extra = never> {
   readonly #includes: TreeOptions<Extra>["includes"];
   readonly #readFile: (file: OpenFile) => Iterable<FilePart | Extra>;
   readonly #known: TreeOptions<Extra>["known"];
+  readonly #onEntry: TreeOptions<Extra>["onEntry"];
   readonly #afterReading: TreeOptions<Extra>["afterReading"];
 
-  constructor({ includes, readFile, known, afterReading }: TreeOptions<Extra> = {}) {
+  constructor({ includes, readFile, known, onEntry, afterReading }: TreeOptions<Extra> = {}) {
     this.#includes = includes;
     this.#readFile = readFile ?? copyContent();
     this.#known = known;
+    this.#onEntry = onEntry;
     this.#afterReading = afterReading;
   }
 
@@ -206,8 +210,16 @@ export class TreeReader<Extra = never> {
       const followSymlinks = !isInVolume(text);
       let stats = (followSymlinks ? statSync : lstatSync)(hostPath, { bigint: true });
       const known = stats.isFile() && stats.nlink === 1n ? this.#known?.(path, stats) : undefined;
-      if (known)
-        return yield { ...statusOf(path, stats), kind: "file", size: Number(stats.size), ...known };
+      if (known) {
+        const entry: FileEntry = {
+          ...statusOf(path, stats),
+          kind: "file",
+          size: Number(stats.size),
+          ...known,
+        };
+        this.#onEntry?.(entry, stats);
+        return yield entry;
+      }
       if (stats.isFile() || stats.isDirectory()) {
         fd = openSync(
           hostPath,
@@ -226,6 +238,7 @@ export class TreeReader<Extra = never> {
           fd,
         ),
       };
+      this.#onEntry?.(entry, stats);
       if (content.kind === "file" && stats.nlink > 1n)
         this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
       if (entry.kind === "file") yield* this.#readFile({ fd: fd!, stats, entry });

@@ -11,10 +11,12 @@ import { copyContent, TreeReader } from "./read-tree.ts";
 import type { FilePart, MissingVolume, SavedVolume } from "./state.ts";
 import { type CopyContext, VolumeChanged, VolumeCopy } from "./volume-copy.ts";
 import {
+  framed,
   hostPathSources,
-  measured,
   parentsOf,
   provisionedSources,
+  VolumeMeter,
+  type VolumeNamer,
   type VolumeSource,
   waitingSources,
 } from "./volume-sources.ts";
@@ -34,19 +36,19 @@ export type MachineSources = [home: NodeHome | undefined, sources: VolumeSource[
 export async function findSources(
   dir: DataDir,
   cluster: ClusterFile,
-  hostPaths: HostPaths,
+  { hostPaths, volumeNameOf }: { hostPaths: HostPaths; volumeNameOf: VolumeNamer },
   held: AsyncDisposableStack,
 ): Promise<MachineSources> {
   const stores = cluster.isolateNodes && hostPaths.size > 0 && (await openStores(dir, held));
   const ofNode = (home: NodeHome): VolumeSource[] => [
-    ...provisionedSources(home),
+    ...provisionedSources(home, volumeNameOf),
     ...(stores
       ? hostPathSources(join(stores, basename(home.dir)), cluster, home.index, hostPaths)
       : []),
   ];
   return [
     ...nodeHomes(dir, cluster).map((home): MachineSources[0] => [home, ofNode(home)]),
-    [undefined, waitingSources(dir.path)],
+    [undefined, waitingSources(dir.path, volumeNameOf)],
   ];
 }
 
@@ -74,9 +76,14 @@ export function* readAtRest(
   reflink?: CopyContext["reflink"],
 ): Generator<VolumePart> {
   const { hostPath, path, selection } = source;
-  const reader = new TreeReader({ includes: selection?.includes, readFile: copyContent(reflink) });
+  const meter = new VolumeMeter(source.volumes);
+  const reader = new TreeReader({
+    includes: selection?.includes,
+    readFile: copyContent(reflink),
+    onEntry: meter.add,
+  });
   try {
-    yield* measured(source, reader.read(Buffer.from(hostPath), Buffer.from(path)));
+    yield* framed(source, reader.read(Buffer.from(hostPath), Buffer.from(path)), meter);
   } catch (error) {
     yield* giveUp(source, error);
   }
@@ -91,6 +98,8 @@ class LiveVolumes {
   readonly #sources: ReadonlyMap<string, VolumeSource>;
   readonly #search: WriterSearch;
   readonly #done = new Set<string>();
+  /** Those of each source's last capture. */
+  readonly #meters = new Map<string, VolumeMeter>();
 
   constructor(home: NodeHome, sources: VolumeSource[], context: CopyContext, pauser: Pauser) {
     this.#home = home;
@@ -108,7 +117,7 @@ class LiveVolumes {
       try {
         yield* this.#captureWithRelated(first, copies, held);
         for (const [path, copy] of copies) {
-          yield* measured(this.#sources.get(path)!, copy.changes());
+          yield* framed(this.#sources.get(path)!, copy.changes(), this.#meters.get(path)!);
           this.#done.add(path);
         }
       } catch (error) {
@@ -139,7 +148,11 @@ class LiveVolumes {
       try {
         const findAll = () => this.#search.containers();
         return await this.#pauser.whilePaused(this.#home, writers, findAll, (instant) => {
-          for (const copy of copies.values()) copy.capture(instant);
+          for (const [path, copy] of copies) {
+            const meter = new VolumeMeter(this.#sources.get(path)!.volumes);
+            this.#meters.set(path, meter);
+            copy.capture(instant, meter.add);
+          }
         });
       } catch (error) {
         if (!(error instanceof VolumeChanged) || attempt++ === ATTEMPTS) throw error;

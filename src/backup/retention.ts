@@ -1,100 +1,124 @@
-// Decides which backups a new one makes obsolete. No backup gives way to one that holds less, and
-// the number that stay for this reason is bounded for each volume.
+// Decides which backups a new one makes obsolete. One goes only if those that stay after it have all
+// its namespaces, and more than half of each volume's data. There are two bounds: what was deleted is
+// kept for REGRET_PERIOD, and only a few earlier states of each volume are kept.
 import { refersTo } from "../cluster/images/needed.ts";
 import { FORMAT } from "../migrations/format.ts";
+import { survivingPart } from "./ages.ts";
 import type { Contents } from "./contents.ts";
 import type { BackupHeader, SavedVolume } from "./state.ts";
 
 export type Stored = Contents & { name: string };
 
-/** A volume that shrinks to less than this part of its size has probably lost its data. */
-const MIN_REMAINDER = 0.1;
-/** Of a volume's earlier states that no later backup covers, these many stay, and the largest. */
+/** A volume with no more than this part of its earlier data has lost that state. */
+const MIN_REMAINDER = 0.5;
+/** Of a volume's lost states, these many recent ones stay, besides the largest and the first. */
 const MAX_STATES = 3;
 
-/** Milliseconds in which a deletion may turn out to be an accident. */
+/** Milliseconds in which a loss may turn out to be an accident, from the first backup after it. */
 const REGRET_PERIOD = 14 * 86_400_000;
 
 type Copy = Partial<SavedVolume>;
 
-export const isWiped = (size: number, before: number): boolean => size < before * MIN_REMAINDER;
-
-/** Whether `later` is a later state of the same data. */
-function covers(later: Copy, earlier: Copy): boolean {
-  // Earlier formats have no size, and may hold anything.
-  const { size = 1, mark } = earlier;
-  const isSameDirectory = !mark || !later.mark || mark === later.mark;
-  const hasLostData = later.wipedAt !== earlier.wipedAt || isWiped(later.size ?? size, size);
-  return size === 0 || (isSameDirectory && !hasLostData);
+/** Whether `later` is a later state of the same data. Earlier formats say nothing of either. */
+function covers(later: Copy | undefined, { size = 1, ages }: Copy): boolean {
+  if (!later) return false;
+  const part = ages && later.ages ? survivingPart(ages, later.ages) : (later.size ?? size) / size;
+  return part > MIN_REMAINDER;
 }
 
-/** @param others newest first */
-function lastCopiesOfVolume(name: string, newest: Contents, others: readonly Stored[]): Stored[] {
-  const copyIn = ({ volumes }: Contents): Copy | undefined => volumes?.get(name);
-  const needed: Stored[] = [];
+const timeOf = ({ header }: Contents): number => Date.parse(header.takenAt);
+
+/** When the first backup that could replace `old` was taken. Infinite if there has been none. */
+function successorTime(old: Contents, all: readonly Contents[]): number {
+  const times = all
+    .filter((each) => hasAllParts(each.header, old.header) && timeOf(each) > timeOf(old))
+    .map(timeOf);
+  const recorded = all.flatMap(({ header }) => header.succession?.[old.header.takenAt] ?? []);
+  return Math.min(...times, ...recorded);
+}
+
+/**
+ * For the header of the next backup: the successors' times that its prune could delete.
+ * @param existing the same cluster's, newest first
+ */
+export const successionOf = (existing: readonly Contents[], keep: number): Record<string, number> =>
+  Object.fromEntries(
+    existing
+      .slice(keep)
+      .map((old) => [old.header.takenAt, successorTime(old, existing)] as const)
+      .filter(([, time]) => Number.isFinite(time)),
+  );
+
+/** The backups that a new one may replace, newest first. */
+interface Series {
+  newest: Contents;
+  others: readonly Stored[];
+  /** Those that stay in any case. */
+  counted: ReadonlySet<Stored>;
+  /** Whether its successor is younger than REGRET_PERIOD. */
+  isRecent(old: Stored): boolean;
+}
+
+/** The last backup of each state of a volume that it has lost. */
+function lostStates(name: string, { newest, others, counted, isRecent }: Series): Stored[] {
+  const later = [newest.volumes?.get(name)];
+  const lost: Stored[] = [];
   for (const old of others) {
-    const copy = copyIn(old);
-    const later = [newest, ...needed].flatMap((each) => copyIn(each) ?? []);
-    if (copy && !later.some((each) => covers(each, copy))) needed.push(old);
+    const copy = old.volumes?.get(name);
+    if (!copy || copy.size === 0) continue;
+    const isLost = !later.some((each) => covers(each, copy));
+    if (isLost) lost.push(old);
+    if (isLost || counted.has(old)) later.push(copy);
   }
-  const sizeIn = (each: Stored): number => copyIn(each)!.size ?? Number.POSITIVE_INFINITY;
-  const largest = needed.reduce((a, b) => (sizeIn(a) > sizeIn(b) ? a : b), needed[0]!);
-  return needed.filter((each, i) => i < MAX_STATES || each === largest);
+  const sizeIn = (each: Stored): number =>
+    each.volumes!.get(name)!.size ?? Number.POSITIVE_INFINITY;
+  const largest = lost.reduce((a, b) => (sizeIn(a) > sizeIn(b) ? a : b), lost[0]!);
+  // An application that wipes its volume at each start must not push out the data from before.
+  const first = lost.findLast(isRecent);
+  return lost.filter((each, i) => i < MAX_STATES || each === largest || each === first);
 }
 
-function describeCopy(name: string, newest: Contents, old: Contents): string {
-  const now = newest.volumes?.get(name);
-  if (!now) return `has the volume ${name}`;
-  const { mark = now.mark } = old.volumes!.get(name)!;
-  const isSame = !now.mark || mark === now.mark;
-  const change = isSame ? "lost most of its data" : "got another directory";
-  return `has the volume ${name} from before it ${change}`;
+function* lastCopiesOfVolumes(series: Series): Generator<[Stored, reason: string]> {
+  const { newest, others, isRecent } = series;
+  for (const name of new Set(others.flatMap(({ volumes }) => [...(volumes?.keys() ?? [])]))) {
+    const states = lostStates(name, series);
+    if (!newest.named.has(name) && states.length > 0) {
+      // It dates the deletion, so it stays even if the volume was empty by then.
+      const last = others.find(({ named, volumes }) => named.has(name) || volumes?.has(name))!;
+      if (!isRecent(last)) continue;
+      yield [last, `was taken before the volume ${name} was deleted`];
+    }
+    const change = newest.volumes?.has(name)
+      ? " from before it lost or replaced most of its data"
+      : "";
+    for (const old of states) yield [old, `has the volume ${name}${change}`];
+  }
 }
 
-/** Names each volume with data and each namespace, as the object of a sentence. */
-const deletableIn = ({ volumes, header }: Contents): string[] => [
-  ...(header.namespaces ?? []).map((name) => `the namespace ${name}`),
-  ...[...(volumes ?? [])].flatMap(([name, { size }]) => (size === 0 ? [] : `the volume ${name}`)),
-];
-
-/** The last backups before the latest deletions, each with something that it has. */
-function lastCopiesOfDeleted(newest: Contents, others: readonly Stored[]): [Stored, string][] {
-  const seen = new Set([
-    ...deletableIn(newest),
-    ...newest.named.values().map((name) => `the volume ${name}`),
-  ]);
-  const since = Date.parse(newest.header.takenAt) - REGRET_PERIOD;
-  const copies: [Stored, string][] = [];
-  const recent = others.filter(({ header }) => Date.parse(header.takenAt) > since);
-  for (const old of recent) {
-    const deleted = deletableIn(old).filter((each) => !seen.has(each));
-    if (deleted[0]) copies.push([old, deleted[0]]);
-    for (const each of deleted) seen.add(each);
-  }
-  const last = copies.slice(0, MAX_STATES);
-  // A volume's last state before its deletion may itself have lacked earlier data.
-  const earlier = last
-    .flatMap(([old]) => [...(old.volumes?.keys() ?? [])])
-    .filter((name) => !newest.named.has(name))
-    .flatMap((name) =>
-      lastCopiesOfVolume(name, newest, recent)
-        .filter((old) => old.volumes!.get(name)!.size !== 0)
-        .map((old): [Stored, string] => [old, `the volume ${name}`]),
-    );
-  return [...earlier, ...last];
+/** One that was created again under its name has another UID, and none of its objects. */
+function* lastCopiesOfNamespaces({
+  newest,
+  others,
+  isRecent,
+}: Series): Generator<[Stored, reason: string]> {
+  const seen = new Set(newest.header.namespaceUids?.map(([, uid]) => uid));
+  for (const old of others)
+    for (const [name, uid] of old.header.namespaceUids ?? []) {
+      if (!seen.has(uid) && isRecent(old))
+        yield [old, `has the namespace ${name} from before its deletion`];
+      seen.add(uid);
+    }
 }
 
 /**
  * The backups with data that `newest` lacks, each with the reason. Also the last backup of
  * each kubun with an earlier format, which cannot restore the newer ones.
  */
-function lastCopies(newest: Contents, others: readonly Stored[]): Map<string, string> {
+function lastCopies(series: Series): Map<string, string> {
+  const { newest, others } = series;
   const copies = new Map<string, string>();
-  for (const [old, what] of lastCopiesOfDeleted(newest, others))
-    copies.set(old.name, `has ${what}`);
-  for (const volume of newest.named)
-    for (const old of lastCopiesOfVolume(volume, newest, others))
-      copies.set(old.name, describeCopy(volume, newest, old));
+  for (const [old, reason] of [...lastCopiesOfVolumes(series), ...lastCopiesOfNamespaces(series)])
+    copies.set(old.name, reason);
   for (const image of newest.absentImages) {
     const last = others.find(({ images }) => images.some((each) => refersTo(image, each)));
     if (last) copies.set(last.name, `has the image ${image}`);
@@ -143,13 +167,17 @@ export function selectObsolete(
   replaces: typeof hasSameParts,
 ): Selection {
   const comparable = others.filter(({ header }) => replaces(newest.header, header));
-  const needed = lastCopies(newest, comparable);
-  const surplus = comparable
-    .filter((old) => !hasMissingVolume(newest, old))
-    .slice(keep - 1)
-    .map(({ name }) => name);
+  const surplus = comparable.filter((old) => !hasMissingVolume(newest, old)).slice(keep - 1);
+  const since = timeOf(newest) - REGRET_PERIOD;
+  const needed = lastCopies({
+    newest,
+    others: comparable,
+    counted: new Set(comparable).difference(new Set(surplus)),
+    isRecent: (old) => successorTime(old, [newest, ...others]) > since,
+  });
+  const names = new Set(surplus.map(({ name }) => name));
   return {
-    obsolete: surplus.filter((name) => !needed.has(name)).reverse(),
-    spared: new Map([...needed].filter(([name]) => surplus.includes(name))),
+    obsolete: [...names].filter((name) => !needed.has(name)).reverse(),
+    spared: new Map([...needed].filter(([name]) => names.has(name))),
   };
 }

@@ -3,6 +3,7 @@
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { isIncludedIn, NODE_DIR, RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
 import type { ObjectBatch } from "../cluster/model/stored-object.ts";
+import type { Ages } from "./ages.ts";
 
 export interface Inventory {
   /** What the backup has the data of. */
@@ -34,7 +35,9 @@ export interface BackupHeader {
    */
   volumes?: (Inventory & { lost: string[] }) | undefined;
   /** Those that are not being deleted. Absent before format 5. */
-  namespaces?: string[];
+  namespaceUids?: [name: string, uid: string][];
+  /** By the `takenAt` of earlier backups beside this one, when the next was taken. See retention.ts. */
+  succession?: Record<string, number> | undefined;
   /** By ID and by normalized name. */
   images?: Inventory | undefined;
 }
@@ -94,10 +97,8 @@ export interface SavedVolume {
   name: string;
   /** About the bytes of its files. Zero only if it is empty. */
   size: number;
-  /** Differs after the volume's directory was replaced, or a disk was mounted or unmounted there. */
-  mark?: string | undefined;
-  /** Milliseconds since the epoch at which a backup last found most of its data gone. */
-  wipedAt?: number | undefined;
+  /** Absent if it has no file, or waits for its node, where its files will be created again. */
+  ages?: Ages | undefined;
 }
 
 /** A volume that belongs in the backup, and could not be read. */
@@ -116,13 +117,23 @@ export interface SavedImages {
   references: string[];
 }
 
+/** The images that may exist only on a node that could not be asked. */
+export interface MissingImages {
+  type: "missing images";
+  names: string[];
+  why: string;
+}
+
 /** What is known only once the data was read. The file's index repeats these parts. */
-export type IndexPart = SavedVolume | MissingVolume | SavedImages;
+export type IndexPart = SavedVolume | MissingVolume | SavedImages | MissingImages;
 
 export type BackupPart = BackupHeader | ObjectBatch | FilePart | IndexPart;
 
 export const isIndexPart = (part: BackupPart): part is IndexPart =>
-  part.type === "volume" || part.type === "missing" || part.type === "images";
+  part.type === "volume" ||
+  part.type === "missing" ||
+  part.type === "images" ||
+  part.type === "missing images";
 
 export const isFilePart = (part: BackupPart): part is FilePart =>
   part.type !== "header" && part.type !== "objects" && !isIndexPart(part);

@@ -20,6 +20,12 @@ export const abbreviateList = (names: readonly string[]): string =>
 const isSimulatedVolume = ({ value }: StoredObject, name: string): boolean =>
   Buffer.from(value).includes(SIMULATED_VOLUMES_DIR + name);
 
+function describeLack(missing: ReadonlyMap<string, string>, noun: string): string[] {
+  const byReason = Map.groupBy(missing.keys(), (name) => missing.get(name)!);
+  const lists = Array.from(byReason, ([why, names]) => `${names.join(", ")} (${why})`);
+  return missing.size > 0 ? [`${plural(missing.size, noun)}: ${lists.join("; ")}`] : [];
+}
+
 /** Its methods describe the parts that `count` has passed on. */
 export class Summary {
   #header!: BackupHeader;
@@ -54,22 +60,27 @@ export class Summary {
       plural(this.#objects, "object"),
       ...(images > 0 ? [plural(images, "image")] : []),
     ].join(", ");
-    const { volumes, missing } = this.contents;
-    const saved = this.#local.union(volumes!).difference(missing);
+    const saved = this.#saved.difference(this.#strays);
     return hasVolumes ? `${counts} and ${plural(saved.size, "volume")}` : counts;
   }
 
   backupNotes(): string[] {
     const omitted = `The data of ${plural(this.#omitted.length, "volume")} was left out.`;
-    return [...(this.#omitted.length > 0 ? [omitted] : []), ...this.#externalVolumes()];
+    const strays = [...this.#strays].join(", ");
+    return [
+      ...(this.#omitted.length > 0 ? [omitted] : []),
+      ...(strays
+        ? [`The backup also has these directories, which belong to no volume: ${strays}.`]
+        : []),
+      ...this.#externalVolumes(),
+    ];
   }
 
-  /** Says which volumes belong in the backup and are not, and why. Undefined if it is complete. */
+  /** Says which volumes and images belong in the backup and are not, and why. Undefined if it is complete. */
   describeMissing(): string | undefined {
-    const { missing } = this.contents;
-    const byReason = Map.groupBy(missing.keys(), (name) => missing.get(name)!);
-    const lists = Array.from(byReason, ([why, names]) => `${names.join(", ")} (${why})`);
-    return missing.size > 0 ? `${plural(missing.size, "volume")}: ${lists.join("; ")}` : undefined;
+    const { missing, missingImages } = this.contents;
+    const kinds = [describeLack(missing, "volume"), describeLack(missingImages, "image")];
+    return kinds.flat().join(", and ") || undefined;
   }
 
   /** @param areEmpty whether the volumes that were left out start empty */
@@ -109,7 +120,18 @@ export class Summary {
       : [];
   }
 
+  get #saved(): Set<string> {
+    const { volumes, missing } = this.contents;
+    return this.#header.hasVolumes ? this.#local.union(volumes!).difference(missing) : new Set();
+  }
+
+  /** What is saved, and is neither a PersistentVolume nor a path on a node. */
+  get #strays(): Set<string> {
+    const others = this.#saved.difference(new Set(this.#volumes));
+    return new Set(others.values().filter((name) => !name.includes("/")));
+  }
+
   get #omitted(): string[] {
-    return this.#header.hasVolumes ? [] : [...this.#local];
+    return this.#header.hasVolumes ? [] : this.#volumes.filter((name) => this.#local.has(name));
   }
 }

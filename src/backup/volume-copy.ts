@@ -6,7 +6,7 @@ import { libc, ptr } from "../platform/ffi.ts";
 import { pathOfFd } from "../platform/files.ts";
 import { realPath } from "../platform/real-path.ts";
 import { type ChunkDigests, readChanges, readDense, readWithDigests } from "./blocks.ts";
-import { CHUNK_SIZE, type OpenFile, TreeReader } from "./read-tree.ts";
+import { CHUNK_SIZE, type OpenFile, type TreeOptions, TreeReader } from "./read-tree.ts";
 import { Spool } from "./spool.ts";
 import type { FileChunk, FileEntry, FilePart } from "./state.ts";
 import type { VolumeSource } from "./volume-sources.ts";
@@ -136,7 +136,7 @@ export class VolumeCopy implements Disposable {
    * The second pass. It may be repeated.
    * @throws VolumeChanged
    */
-  capture({ time, checkDeadline }: Instant): void {
+  capture({ time, checkDeadline }: Instant, onEntry?: TreeOptions<never>["onEntry"]): void {
     this.#discardChanges();
     const changes = new Spool<FilePart | Cloned>(this.#context.scratchDir, "throw");
     this.#changes = changes;
@@ -149,6 +149,7 @@ export class VolumeCopy implements Disposable {
     const reader = new TreeReader<Cloned>({
       includes: this.#selection?.includes,
       readFile: (file) => this.#captureFile(file, copiedAt(file.entry.path), checkDeadline),
+      onEntry,
       known(path, stats) {
         checkDeadline();
         const copied = copiedAt(path);

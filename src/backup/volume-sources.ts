@@ -1,19 +1,15 @@
 // Lists the directories of a machine that hold pods' data, and measures what is read of them.
-import { existsSync, statSync } from "node:fs";
+import { type BigIntStats, existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
-import {
-  type NodeHome,
-  nodeName,
-  volumeNameOf,
-  volumesDirOf,
-} from "../cluster/model/node-layout.ts";
+import { type NodeHome, nodeName, volumesDirOf } from "../cluster/model/node-layout.ts";
 import { tryReadDir } from "../cluster/model/state-dir.ts";
 import { isWithin } from "../platform/is-within.ts";
+import { AgeMeter } from "./ages.ts";
 import { type HostPaths, selectNodeFiles } from "./host-paths.ts";
 import { TreeReader } from "./read-tree.ts";
-import { entryOf, type FilePart, latin1, type SavedVolume } from "./state.ts";
+import { entryOf, type FileEntry, type FilePart, latin1, type SavedVolume } from "./state.ts";
 
 /** A tree that is copied as one. */
 export interface VolumeSource {
@@ -23,19 +19,9 @@ export interface VolumeSource {
   /** The entries that are taken back if it cannot be read. */
   tops: string[];
   /** The volumes in it, each with the path of its entry. */
-  volumes: { name: string; path: string; mark: string | undefined }[];
+  volumes: { name: string; path: string; isWaiting?: boolean }[];
   /** Set for an isolated node's files, of which only some are copied. Both take entries' paths. */
   selection?: { includes(path: string): boolean; isData(path: string): boolean };
-}
-
-/**
- * A directory's time of birth needs no write, and no workload can change it. An inode's number
- * would be reused, and changes with each mount of an overlay.
- */
-function markOf(path: string): string | undefined {
-  const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
-  if (!stats?.isDirectory()) return undefined;
-  return stats.birthtimeNs > 0n ? String(stats.birthtimeNs) : `inode ${stats.ino}`;
 }
 
 /** The directories in `dir` that are volumes. Hidden ones are those that a restore is writing. */
@@ -44,24 +30,27 @@ export const volumeDirsIn = (dir: string): string[] =>
     .filter((name) => !name.startsWith(".") && name !== "lost+found" && existsSync(join(dir, name)))
     .sort();
 
-function sourcesIn(dir: string, parent: string, hasMarks: boolean): VolumeSource[] {
+/** Gives the name of the volume that has a directory of this name. */
+export type VolumeNamer = (directory: string) => string;
+
+function sourcesIn(dir: string, parent: string, nameOf: VolumeNamer): VolumeSource[] {
   return volumeDirsIn(dir).map((name) => {
-    const hostPath = join(dir, name);
     const path = `${parent}/${name}`;
-    const mark = hasMarks ? markOf(hostPath) : undefined;
-    return { hostPath, path, tops: [path], volumes: [{ name: volumeNameOf(name), path, mark }] };
+    const volume = { name: nameOf(name), path, isWaiting: basename(dir) === RESTORED_VOLUMES_DIR };
+    return { hostPath: join(dir, name), path, tops: [path], volumes: [volume] };
   });
 }
 
 /** @param parent the path of their parent's entry */
 export const provisionedSources = (
   home: NodeHome,
+  nameOf: VolumeNamer = (directory) => directory,
   parent = `${basename(home.dir)}/volumes`,
-): VolumeSource[] => sourcesIn(volumesDirOf(home), parent, true);
+): VolumeSource[] => sourcesIn(volumesDirOf(home), parent, nameOf);
 
-/** The volumes that wait in a restored cluster for their nodes, where each gets another directory. */
-export const waitingSources = (dataDir: string): VolumeSource[] =>
-  sourcesIn(join(dataDir, RESTORED_VOLUMES_DIR), RESTORED_VOLUMES_DIR, false);
+/** The volumes that wait in a restored cluster for their nodes. */
+export const waitingSources = (dataDir: string, nameOf: VolumeNamer): VolumeSource[] =>
+  sourcesIn(join(dataDir, RESTORED_VOLUMES_DIR), RESTORED_VOLUMES_DIR, nameOf);
 
 export const hostPathName = (node: string, path: string): string => `${node}:${path}`;
 
@@ -77,7 +66,6 @@ export function hostPathSources(
   const volumes = Array.from(places, ([inNode, place]) => ({
     name: hostPathName(nodeName(cluster, index), inNode),
     path: `${path}/${place}`,
-    mark: markOf(join(hostPath, place)),
   }));
   const selection = {
     includes: (each: string) => each === path || includes(each.slice(path.length + 1)),
@@ -98,26 +86,48 @@ export function parentsOf({ hostPath, path }: Pick<VolumeSource, "hostPath" | "p
 /** What a file counts besides its content, so that an empty one is data too. */
 const FILE_BYTES = 4096;
 
+/** Measures the volumes of a source in one walk of its tree. */
+export class VolumeMeter {
+  readonly #volumes;
+
+  constructor(volumes: VolumeSource["volumes"]) {
+    this.#volumes = volumes.map((volume) => ({
+      ...volume,
+      path: latin1(Buffer.from(volume.path)),
+      size: 0,
+      meter: new AgeMeter(),
+    }));
+  }
+
+  readonly add = (entry: FileEntry, { birthtimeMs }: BigIntStats): void => {
+    const path = latin1(entry.path);
+    for (const volume of this.#volumes.filter((each) => isWithin(path, each.path)))
+      if (entry.kind !== "directory") {
+        const bytes = FILE_BYTES + ("size" in entry ? entry.size : 0);
+        volume.size += bytes;
+        if (!volume.isWaiting) volume.meter.add(Number(birthtimeMs), bytes);
+      } else if (path !== volume.path && !path.endsWith("/lost+found")) volume.size++;
+  };
+
+  get records(): SavedVolume[] {
+    return this.#volumes.map(({ name, size, meter }) => ({
+      type: "volume",
+      name,
+      size,
+      ages: meter.ages,
+    }));
+  }
+}
+
 /** Passes a source's entries on, between those of its parents and the records of its volumes. */
-export function* measured(
+export function* framed(
   source: VolumeSource,
   parts: Iterable<FilePart>,
+  meter: VolumeMeter,
 ): Generator<FilePart | SavedVolume> {
-  const volumes = source.volumes.map((volume) => ({
-    ...volume,
-    path: latin1(Buffer.from(volume.path)),
-    size: 0,
-  }));
   yield* parentsOf(source);
-  for (const part of parts) {
-    yield part;
-    if (part.type !== "entry") continue;
-    const path = latin1(part.path);
-    for (const volume of volumes.filter((each) => isWithin(path, each.path)))
-      if (part.kind !== "directory") volume.size += FILE_BYTES + ("size" in part ? part.size : 0);
-      else if (path !== volume.path && !path.endsWith("/lost+found")) volume.size++;
-  }
+  yield* parts;
+  if (existsSync(source.hostPath)) yield* meter.records;
   // Its PVC was deleted meanwhile, so the parts may be any remainder.
-  if (!existsSync(source.hostPath)) for (const path of source.tops) yield { type: "discard", path };
-  else for (const { name, size, mark } of volumes) yield { type: "volume", name, size, mark };
+  else for (const path of source.tops) yield { type: "discard", path };
 }

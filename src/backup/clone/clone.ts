@@ -55,9 +55,7 @@ async function noteOutsideVolumes(
     (object) => /^persistentvolumes\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1] ?? [],
   );
   await using held = new AsyncDisposableStack();
-  const copied = new Set(
-    survey.volumes(await findSources(clone, cluster, survey.hostPaths, held)).held,
-  );
+  const copied = new Set(survey.volumes(await findSources(clone, cluster, survey, held)).held);
   const outside = names.filter((name) => !copied.has(name));
   const outcome = cluster.isolateNodes
     ? "is outside the provisioner's default directory and was not copied"

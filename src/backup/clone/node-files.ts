@@ -23,7 +23,7 @@ import type { Survey } from "../inventory.ts";
 import { readOtherMachines } from "../read-machines.ts";
 import { copyContent, TreeReader } from "../read-tree.ts";
 import { findSources, readVolumes, type VolumePart } from "../read-volumes.ts";
-import { isIndexPart, isInVolume, type SavedImages } from "../state.ts";
+import { type IndexPart, isIndexPart, isInVolume } from "../state.ts";
 import { TreeWriter } from "../write-tree.ts";
 
 /** Copies the paths that `includes` accepts, as reflinks if the file system has them. */
@@ -62,11 +62,11 @@ export async function copyVolumes(
     (path) => includes(path) && !separate.includes(path) && !podData.test(path),
   );
   await using held = new AsyncDisposableStack();
-  const sources = await findSources(source, cluster, survey.hostPaths, held);
+  const sources = await findSources(source, cluster, survey, held);
   using writer = new TreeWriter(clone.path, includes);
   const copied: string[] = [];
   const copy = async (
-    parts: AsyncIterable<VolumePart | SavedImages>,
+    parts: AsyncIterable<VolumePart | IndexPart>,
     onMissing: (message: string) => void,
   ): Promise<void> => {
     for await (const part of parts)
@@ -83,7 +83,7 @@ export async function copyVolumes(
     throw new Error(message);
   });
   const volumes = survey.farVolumes(copied);
-  await copy(readOtherMachines(source, cluster, { volumes, images: [], note }), (message) =>
+  await copy(readOtherMachines(source, cluster, { volumes, images: [] }), (message) =>
     note(`warning: ${message}.`),
   );
   await writer.finish();

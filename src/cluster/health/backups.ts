@@ -48,12 +48,17 @@ export function backupProblems(cluster: ClusterFile, record: BackupRecord | unde
 /** The content of INCOMPLETE_BACKUP_FILE. */
 export interface IncompleteBackup {
   file: string;
-  /** The volumes that it lacks, and why. */
+  /** The volumes and images that it lacks, and why. */
   missing: string;
+  /** Whether it was to include volumes. */
+  hasVolumes: boolean;
 }
 
+export const readIncompleteBackup = (dir: DataDir): IncompleteBackup | undefined =>
+  tryReadJson(dir.file(INCOMPLETE_BACKUP_FILE));
+
 export function incompleteBackupProblems(dir: DataDir): Problem[] {
-  const last = tryReadJson<IncompleteBackup>(dir.file(INCOMPLETE_BACKUP_FILE));
+  const last = readIncompleteBackup(dir);
   return last ? [problem("BackupIncomplete", last.file, last.missing)] : [];
 }
 

@@ -12,6 +12,8 @@ import type { NodeImages } from "../../runtime/targets/target.ts";
 
 const ID = /^(sha256:)?[0-9a-f]{12,}$/;
 
+export const isImageId = (name: string): boolean => ID.test(name);
+
 /** Whether one of `NamedImages.names` means the image that has this ID, tag or digest. */
 export const refersTo = (name: string, reference: string): boolean =>
   ID.test(name)

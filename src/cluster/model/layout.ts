@@ -27,10 +27,8 @@ export const RESTORED_IMAGES_PREFIX = "restored-images-";
 export const UPGRADE_BACKUP = "before-upgrade.backup";
 /** In a restored cluster, the volumes of other machines, until their nodes have them. */
 export const RESTORED_VOLUMES_DIR = "restored-volumes";
-/** Exists while the last backup with volumes is one that lacks some. */
+/** Exists while the last backup is one that lacks some of its volumes or images. */
 export const INCOMPLETE_BACKUP_FILE = "backup-incomplete.json";
-/** What the last backup has seen of each volume. */
-export const VOLUME_SIZES_FILE = "backup-volumes.json";
 /** In a clone, what its source uses: see source-use.ts. */
 export const SOURCE_USE_FILE = "source-use.json";
 /** In a restored cluster, the names of the images that its workloads had at the backup. */

@@ -312,7 +312,7 @@ export const problemKinds = {
   BackupIncomplete: {
     severity: "warning",
     message: (file, missing) => `the last backup, ${file}, lacks ${missing}`,
-    remedy: () => "fix that cause, or delete the PersistentVolumeClaim, and back up again",
+    remedy: () => "fix that cause, or delete the PVC or workload that needs it, and back up again",
   },
   VolumeWaiting: {
     severity: "warning",

@@ -3,13 +3,14 @@ import { dirname } from "node:path";
 import { encodeArchive } from "../../backup/archive.ts";
 import { leavingRoom } from "../../backup/disk-room.ts";
 import { nextBackupName, openLocation } from "../../backup/location.ts";
-import { writeNamedBackup } from "../../backup/named-file.ts";
+import { readFamily, writeNamedBackup } from "../../backup/named-file.ts";
 import { guardPauses } from "../../backup/pause.ts";
-import { pruneBackups } from "../../backup/prune.ts";
+import { pruneBackups, readSeries } from "../../backup/prune.ts";
 import { readRestorableState } from "../../backup/read-state.ts";
+import { type Stored, successionOf } from "../../backup/retention.ts";
+import type { BackupPart } from "../../backup/state.ts";
 import { Summary } from "../../backup/summary.ts";
-import { markingWipes } from "../../backup/wipes.ts";
-import type { IncompleteBackup } from "../../cluster/health/backups.ts";
+import { type IncompleteBackup, readIncompleteBackup } from "../../cluster/health/backups.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import { isS3, s3Config } from "../../cluster/model/backup-settings.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
@@ -27,7 +28,7 @@ import { runAsMappedRoot } from "../model/mapped-root.ts";
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
-/** Lets `status` report a backup that lacks volumes, until one is complete. */
+/** Lets `status` report a backup that lacks volumes or images, until one is complete. */
 function recordOutcome(dir: DataDir, incomplete: IncompleteBackup | undefined): void {
   try {
     if (incomplete) writeAtomic(dir.file(INCOMPLETE_BACKUP_FILE), JSON.stringify(incomplete));
@@ -100,18 +101,28 @@ export default command({
     const cluster = dir.read() ?? found;
     const summary = new Summary();
     const { volumes, images } = values;
-    const parts = summary.count(
-      markingWipes(readRestorableState(dir, cluster, { volumes, images, note }), dir),
-    );
+    const read = (earlier: readonly Stored[]): AsyncGenerator<BackupPart> => {
+      const own = earlier.filter(({ header }) => header.cluster.id === cluster.id);
+      const succession = successionOf(own, Math.max(values.keep, 1));
+      return summary.count(
+        readRestorableState(dir, cluster, { volumes, images, succession, note }),
+      );
+    };
     let file = "on standard output";
     if (target === "-") {
-      if (!(await printAll(interruptible(encodeArchive(parts))))) return 1;
+      if (!(await printAll(interruptible(encodeArchive(read([])))))) return 1;
     } else {
       const { location, name: given } = openLocation(target, values["s3-config"], true);
       if (given && values.keep > 0)
         throw new UsageError("--keep needs a directory, or a URL that ends with a slash");
       const name = given ?? (await nextBackupName(location, cluster));
       const directory = dirname(location.displayPath(name));
+      const findEarlier = async (): Promise<Stored[]> => {
+        if (given) return await readFamily(location, name);
+        return values.keep > 0 ? await readSeries(location, await location.list(), cluster) : [];
+      };
+      // Without them, backups are only kept longer. Whatever deletes one reports the error.
+      const parts = read(await findEarlier().catch(() => []));
       const content = interruptible(
         encodeArchive(isS3(target) ? parts : leavingRoom(parts, directory, dir.path)),
       );
@@ -125,11 +136,16 @@ export default command({
     }
     for (const line of summary.backupNotes()) note(line);
     const missing = summary.describeMissing();
-    if (volumes) recordOutcome(dir, missing === undefined ? undefined : { file, missing });
-    if (missing)
-      throw new Error(
-        `the backup lacks ${missing}. Fix that, delete the PersistentVolumeClaim, or leave volumes out with --volumes=false`,
-      );
+    const outcome = missing === undefined ? undefined : { file, missing, hasVolumes: volumes };
+    // One without volumes says nothing of an earlier one's.
+    if (volumes || (images && !readIncompleteBackup(dir)?.hasVolumes)) recordOutcome(dir, outcome);
+    if (missing) {
+      const remedy =
+        summary.contents.missing.size === 0
+          ? "remove the machine, or leave images out with --images=false"
+          : "delete the PersistentVolumeClaim, or leave volumes out with --volumes=false";
+      throw new Error(`the backup lacks ${missing}. Fix that, ${remedy}`);
+    }
     return 0;
   },
 });

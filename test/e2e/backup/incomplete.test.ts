@@ -29,12 +29,14 @@ test.skipIf(lacks(...containers))(
     await host.sh(
       "kubectl scale statefulset db --replicas 0 && kubectl delete pod db-0 --now --ignore-not-found",
     );
-    await host.sh("mv /var/lib/kubun/clusters/shop/node/volumes/pvc-* .");
+    await host.sh("cd /var/lib/kubun/clusters/shop/node/volumes && mv pvc-* $(echo pvc-*)_moved");
     for (const _ of [1, 2])
       expect(await host.run(backUp)).toMatchObject({
         code: 1,
         stdout: expect.stringContaining("2 images and 0 volumes"),
-        stderr: expect.stringMatching(/^kubun: the backup lacks 1 volume: pvc-.* is missing/m),
+        stderr: expect.stringMatching(
+          /no volume: pvc-\S+_moved.*^kubun: the backup lacks 1 volume: pvc-.* is missing/ms,
+        ),
       });
     expect((await host.sh("ls backups")).trim().split("\n")).toEqual([whole, expect.any(String)]);
 

@@ -129,7 +129,9 @@ describe.skipIf(lacks(...containers, ...postgres, "pgbench"))("a database on a w
       expect(await one.run(["kubun", "backup", "shop.backup"])).toMatchObject({
         code: 1,
         stdout: expect.stringContaining("shop.backup.incomplete-"),
-        stderr: expect.stringMatching(/the backup lacks 1 volume: pvc-.* \(node two/),
+        stderr: expect.stringMatching(
+          /the backup lacks 1 volume: pvc-.* \(node two.*, and 1 image: /,
+        ),
       });
       expect(await one.sh("cksum shop.backup")).toBe(checksum);
       expect(await problemsOn(one)).toContain("BackupIncomplete");

@@ -10,7 +10,7 @@ export interface Volume {
   /** Whether a PersistentVolume is bound to it. Otherwise a pod mounts it as a hostPath. */
   isClaimed: boolean;
   /** What has happened to its data, which then waits in `spare`. */
-  loss?: "missing" | "dangling" | "emptied" | "replaced" | undefined;
+  loss?: "missing" | "dangling" | "emptied" | "refilled" | "replaced" | undefined;
   spare: string;
 }
 

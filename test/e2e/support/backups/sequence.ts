@@ -93,19 +93,24 @@ export class Sequence {
       for (const name of fs.readdirSync(from, "buffer"))
         fs.renameSync(inside(from, name), inside(to, name));
     };
-    if (volume.loss === "emptied") {
+    if (volume.loss === "emptied" || volume.loss === "refilled") {
+      const refill = `${volume.spare}.refill`;
+      fs.mkdirSync(refill);
+      moveFiles(path, refill);
+      await removeTree(refill);
       moveFiles(volume.spare, path);
       fs.rmdirSync(volume.spare);
     } else if (volume.loss) {
       await removeTree(path);
       fs.renameSync(volume.spare, path);
     }
-    const losses = ["missing", "dangling", "emptied", "replaced"] as const;
+    const losses = ["missing", "dangling", "emptied", "refilled", "replaced"] as const;
     volume.loss = volume.loss ? undefined : pick(this.#random, losses);
     this.log.push(`${volume.path} is ${volume.loss ?? "back"}`);
-    if (volume.loss === "emptied") {
+    if (volume.loss === "emptied" || volume.loss === "refilled") {
       fs.mkdirSync(volume.spare);
       moveFiles(path, volume.spare);
+      if (volume.loss === "refilled") addFiles(this.#random, path);
     } else if (volume.loss) fs.renameSync(path, volume.spare);
     if (volume.loss === "dangling") fs.symlinkSync(`${volume.spare}.unmounted`, path);
     if (volume.loss === "replaced") {
@@ -189,7 +194,9 @@ export class Sequence {
     }
     // Each cluster has backups with and without volumes, and more for each volume that it has lost.
     const series = this.#clusters.map(({ volumes }) => 2 + volumes.filter((v) => v.loss).length);
-    const replacements = this.log.filter((line) => /is (replaced|emptied)$/.test(line)).length;
+    const replacements = this.log.filter((line) =>
+      /is (replaced|emptied|refilled)$/.test(line),
+    ).length;
     if (names.length > Math.max(1, this.#keep) * (series[0]! + series[1]!) + replacements)
       this.#broken("too many backups are kept", names.join(" "));
   }

@@ -1,0 +1,186 @@
+// Generates histories of a cluster, and checks each prune against what the backups really hold. The
+// rules are those of docs/reference/backup.md.
+import { expect, test } from "bun:test";
+import { FORMAT } from "../migrations/format.ts";
+import { rounds, seed, seeded } from "../testing/seed.ts";
+import { AgeMeter } from "./ages.ts";
+import { contentsOf } from "./contents.ts";
+import { hasSameParts, type Stored, selectObsolete, successionOf } from "./retention.ts";
+import type { BackupHeader, SavedVolume } from "./state.ts";
+
+const DAY = 86_400_000;
+const PERIOD = 14 * DAY;
+
+/** The size of each file by the time of its birth, which no two share. */
+type Files = ReadonlyMap<number, number>;
+
+interface Backup {
+  stored: Stored;
+  time: number;
+  volumes: ReadonlyMap<string, Files>;
+  /** The UID of each. */
+  namespaces: ReadonlyMap<string, string>;
+}
+
+const sizeOf = (files: Files): number => files.values().reduce((a, b) => a + b, 0);
+
+function hasMostOf(later: Files | undefined, earlier: Files): boolean {
+  const left = Array.from(earlier, ([born, size]) => Math.min(size, later?.get(born) ?? 0));
+  return left.reduce((a, b) => a + b, 0) > sizeOf(earlier) / 2;
+}
+
+function recordOf(name: string, files: Files): SavedVolume {
+  const meter = new AgeMeter();
+  for (const [born, size] of files) meter.add(born, size);
+  return { type: "volume", name, size: sizeOf(files), ages: meter.ages };
+}
+
+class History {
+  readonly broken = new Set<string>();
+  readonly #random: () => number;
+  readonly #keep: number;
+  readonly #volumes = new Map<string, Files>();
+  readonly #namespaces = new Map<string, string>();
+  /** Oldest first, also the deleted ones. */
+  readonly #all: Backup[] = [];
+  #kept: Backup[] = [];
+  #now = Date.UTC(2030, 0);
+
+  constructor(from: number) {
+    this.#random = seeded(from);
+    this.#keep = this.#pick([1, 1, 2, 5]);
+    const pauses = this.#pick([[1000], [1000, DAY / 2], [1000, DAY, 20 * DAY]]);
+    const maxVolumes = this.#pick([1, 3, 8]);
+    const isCalm = this.#random() < 0.2;
+    for (let step = 0; step < 50; step++) {
+      this.#now += this.#pick(pauses);
+      const name = this.#pick([...this.#volumes.keys()]);
+      const roll = this.#random();
+      if (roll < 0.4) this.#backUp();
+      else if (roll < 0.55 && this.#volumes.size < maxVolumes)
+        this.#volumes.set(`v${step}`, this.#newFiles());
+      else if (roll > 0.93 && !isCalm) this.#changeNamespace(step);
+      else if (name && (isCalm || roll < 0.65)) this.#grow(name);
+      else if (name) this.#damage(name);
+    }
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[Math.floor(this.#random() * items.length)]!;
+  }
+
+  #newFiles(): Files {
+    const scale = this.#pick([1e4, 1e6, 1e6, 1e8]);
+    const length = this.#pick([0, 1, 1, 5]);
+    return new Map(Array.from({ length }, () => [++this.#now, Math.ceil(this.#random() * scale)]));
+  }
+
+  #grow(name: string): void {
+    const grown = Array.from(this.#volumes.get(name)!, ([born, size]) => [born, size + 9] as const);
+    this.#volumes.set(name, new Map([...grown, ...this.#newFiles()]));
+  }
+
+  #damage(name: string): void {
+    const files = [...this.#volumes.get(name)!];
+    const next = this.#pick([
+      () => undefined,
+      () => this.#newFiles(),
+      () => this.#newFiles(),
+      () => [...files.filter(() => this.#random() < 0.5), ...this.#newFiles()],
+      () => files.map(([born, size]) => [born, Math.ceil(size * this.#random())] as const),
+      // As when a disk is mounted again.
+      () => this.#pick(this.#all)?.volumes.get(name) ?? files,
+    ])();
+    if (next) this.#volumes.set(name, new Map(next));
+    else this.#volumes.delete(name);
+  }
+
+  #changeNamespace(step: number): void {
+    const name = this.#pick(["a", "b"]);
+    if (this.#random() < 0.3) this.#namespaces.delete(name);
+    else this.#namespaces.set(name, `uid-${step}`);
+  }
+
+  #backUp(): void {
+    const others = this.#kept.map(({ stored }) => stored).reverse();
+    const header = {
+      cluster: { format: FORMAT },
+      takenAt: new Date(this.#now).toISOString(),
+      hasVolumes: true,
+      volumes: { held: [...this.#volumes.keys()], absent: [], lost: [] },
+      namespaceUids: [...this.#namespaces],
+      succession: successionOf(others, this.#keep),
+    } as unknown as BackupHeader;
+    const index = Array.from(this.#volumes, ([name, files]) => recordOf(name, files));
+    const stored = { ...contentsOf({ header, index }), name: `${this.#all.length}` };
+    const { obsolete } = selectObsolete(stored, others, this.#keep, hasSameParts);
+    const [volumes, namespaces] = [new Map(this.#volumes), new Map(this.#namespaces)];
+    const before = [...this.#kept, { stored, time: this.#now, volumes, namespaces }];
+    this.#all.push(before.at(-1)!);
+    this.#kept = before.filter((each) => !obsolete.includes(each.stored.name));
+    for (const backup of before) if (!this.#kept.includes(backup)) this.#checkLoss(backup, before);
+    this.#checkBound();
+  }
+
+  /** Whether the first backup without it is younger than the period, or there is none. */
+  #isProtected(has: (backup: Backup) => boolean): boolean {
+    const firstWithout = this.#all[this.#all.findLastIndex(has) + 1];
+    return !firstWithout || this.#now - firstWithout.time < PERIOD;
+  }
+
+  #checkLoss(deleted: Backup, before: readonly Backup[]): void {
+    const later = this.#kept.filter(({ time }) => time > deleted.time);
+    for (const [name, uid] of deleted.namespaces) {
+      const has = ({ namespaces }: Backup): boolean => namespaces.get(name) === uid;
+      if (!later.some(has) && this.#isProtected(has))
+        this.broken.add("the last backup of a deleted namespace is lost");
+    }
+    for (const [name, files] of deleted.volumes) {
+      if (files.size === 0 || !this.#isProtected(({ volumes }) => volumes.has(name))) continue;
+      const covers = ({ time, volumes }: Backup): boolean =>
+        time > deleted.time && hasMostOf(volumes.get(name), files);
+      if (later.some(covers)) continue;
+      const state = this.#volumes.has(name) ? "wiped" : "deleted";
+      const others = later.filter(({ volumes }) => volumes.get(name)?.size);
+      if (others.length < 3) this.broken.add(`the last backup of a ${state} volume is lost`);
+      if (before.some(covers)) continue;
+      if (
+        before.every(
+          (each) => sizeOf(each.volumes.get(name) ?? new Map()) < sizeOf(files) || each === deleted,
+        )
+      )
+        this.broken.add(`the largest backup of a ${state} volume is lost`);
+      const next = this.#all[this.#all.indexOf(deleted) + 1]!;
+      const isFirst = !before.some(({ time, volumes }) => time < deleted.time && volumes.has(name));
+      if (isFirst && this.#now - next.time < PERIOD)
+        this.broken.add(`the backup before a ${state} volume's first loss is lost`);
+    }
+  }
+
+  #checkBound(): void {
+    let allowed = this.#keep;
+    for (const name of new Set(this.#all.flatMap(({ volumes }) => [...volumes.keys()]))) {
+      if (!this.#isProtected(({ volumes }) => volumes.has(name))) continue;
+      const copies = this.#all.flatMap(({ volumes }) => volumes.get(name) ?? []);
+      const hasShrunk = copies.some((files, i) =>
+        copies.slice(i + 1).some((later) => files.size > 0 && !hasMostOf(later, files)),
+      );
+      if (hasShrunk) allowed += 5;
+      if (!this.#volumes.has(name)) allowed++;
+    }
+    for (const uid of new Set(this.#all.flatMap(({ namespaces }) => [...namespaces.values()]))) {
+      const has = ({ namespaces }: Backup): boolean => [...namespaces.values()].includes(uid);
+      if (!has(this.#all.at(-1)!) && this.#isProtected(has)) allowed++;
+    }
+    if (this.#kept.length > allowed) this.broken.add("too many backups are kept");
+    if (this.#all.slice(-this.#keep).some((each) => !this.#kept.includes(each)))
+      this.broken.add("one of the newest backups is deleted");
+  }
+}
+
+test("no backup gives way to those that hold less, and the kept ones stay bounded", () => {
+  const firstSeeds = new Map<string, number>();
+  for (let from = seed; from < seed + rounds(100); from++)
+    for (const rule of new History(from).broken) firstSeeds.getOrInsert(rule, from);
+  expect(Object.fromEntries(firstSeeds)).toEqual({});
+});
