@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { type ClaimDecision, type ClaimState, decideClaim } from "./claims.ts";
+import { type ClaimDecision, type ClaimState, decideClaim, podsHolding } from "./claims.ts";
 
 const deleting = { deletionTimestamp: "2030-01-01T00:00:00Z" };
 
@@ -46,4 +46,19 @@ test.each<[string, Partial<ClaimState>, ClaimDecision]>([
   const provisioned = { hasData: true, hasLostNode: false };
   const usual = { saved: released, liveClaim: undefined, liveVolume: undefined, provisioned };
   expect(decideClaim({ ...usual, ...state })).toBe(decision);
+});
+
+test("a deleted PVC is held by the scheduled pods that use it, and are not being deleted", () => {
+  const pod = (name: string, claimName: string, nodeName?: string, metadata = {}) =>
+    ({
+      metadata: { name, ...metadata },
+      spec: { nodeName, volumes: [{ name: "v", persistentVolumeClaim: { claimName } }] },
+    }) as core.Pod;
+  const pods = [
+    pod("user", "data", "n"),
+    pod("other", "logs", "n"),
+    pod("pending", "data"),
+    pod("ending", "data", "n", deleting),
+  ];
+  expect(podsHolding(claim("pv", { name: "data" }), pods)).toEqual(["user"]);
 });

@@ -1,5 +1,6 @@
 // Decides what becomes of a saved PVC's volume, given what the cluster has now.
 import type * as core from "../../api/gen/core/v1.ts";
+import { pvcNamesOf } from "../../api/rules/pod-references.ts";
 
 export interface ClaimState {
   /** The PersistentVolume as it was saved. */
@@ -49,6 +50,16 @@ export function decideClaim(state: ClaimState): ClaimDecision {
   if (provisioned?.hasData === false) return "no data";
   return isReleased || !claimRef ? "rebind" : "keep";
 }
+
+/** The names of the pods that keep a deleted PVC until somebody deletes them too. */
+export const podsHolding = (
+  { metadata }: core.PersistentVolumeClaim,
+  pods: readonly core.Pod[],
+): string[] =>
+  pods
+    .filter((pod) => pod.spec.nodeName && !pod.metadata.deletionTimestamp)
+    .filter((pod) => pvcNamesOf(pod).has(metadata.name!))
+    .map((pod) => pod.metadata.name!);
 
 /** The saved PV, reserved for its PVC, which gets a new UID unless it exists. */
 export function volumeForCreation(

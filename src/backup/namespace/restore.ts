@@ -14,7 +14,7 @@ import { nodeHome, volumesDirOf } from "../../cluster/model/node-layout.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
-import { pollUntil } from "../../platform/time/wait.ts";
+import { pollUntil, unlessAborted } from "../../platform/time/wait.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
 import type { RunningCluster } from "../running-cluster.ts";
 import type { BackupPart } from "../state.ts";
@@ -22,7 +22,7 @@ import { syncFileSystem } from "../write-tree.ts";
 import { Creator, titleOf } from "./create.ts";
 import { findLackedImages, importLackedImages, type LackedImages } from "./images.ts";
 import { inCreationOrder } from "./objects.ts";
-import { type SavedNamespace, unpackNamespace } from "./unpack.ts";
+import { type Choice, type SavedNamespace, unpackNamespace } from "./unpack.ts";
 import { planVolumes, restoreVolume, SETTLE_TIMEOUT, unboundClaims } from "./volumes.ts";
 
 export interface NamespaceOptions {
@@ -31,6 +31,8 @@ export interface NamespaceOptions {
   emptyVolumes: boolean;
   /** The image stores of the nodes that can be reached. */
   nodes: readonly NodeImages[];
+  /** Ends what waits for the cluster while the backup is being read. */
+  signal: AbortSignal;
   note(line: string): void;
 }
 
@@ -90,22 +92,25 @@ export async function restoreNamespace(
   running: RunningCluster,
   options: NamespaceOptions,
 ): Promise<NamespaceResult> {
-  const { name, emptyVolumes, note } = options;
+  const { name, signal, note } = options;
   await using held = new AsyncDisposableStack();
   const staging = await openStaging(running, held);
   await waitForDeletion(running, options);
   let lacked: LackedImages = new Map();
-  const { saved, pathOf, notes } = await unpackNamespace(parts, name, staging, async (saved) => {
+  const choose = async (saved: SavedNamespace): Promise<Choice> => {
     lacked = await findLackedImages(saved.objects, options.nodes);
     const mayHave = (): boolean => saved.header.hasVolumes;
-    const plans = await planVolumes(running, saved, claimsOf(saved), mayHave, emptyVolumes);
+    const plans = await planVolumes(running, saved, claimsOf(saved), mayHave, options);
     return {
       volumes: new Set(plans.flatMap(({ delivery }) => delivery?.directory ?? [])),
       wantsImages: (top) => mayHaveImages(top, saved, lacked),
     };
-  });
+  };
+  const { saved, pathOf, notes } = await unpackNamespace(parts, name, staging, (saved) =>
+    unlessAborted(choose(saved), signal),
+  );
   const isUnpacked = (directory: string): boolean => pathOf(directory) !== undefined;
-  const plans = await planVolumes(running, saved, claimsOf(saved), isUnpacked, emptyVolumes);
+  const plans = await planVolumes(running, saved, claimsOf(saved), isUnpacked, options);
   for (const line of notes) note(line);
 
   const images = await importLackedImages(staging, lacked);

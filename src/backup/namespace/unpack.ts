@@ -25,6 +25,7 @@ import {
   volumeDirectoryAt,
 } from "../state.ts";
 import { TreeWriter } from "../write-tree.ts";
+import { NamespaceNotSaved } from "./other-backups.ts";
 
 const VOLUME_KEY = "persistentvolumes/";
 const DEFINITION_KEY = "apiextensions.k8s.io/customresourcedefinitions/";
@@ -84,13 +85,8 @@ async function decode(
     else if (key.startsWith(VOLUME_KEY))
       saved.volumes.set(object.metadata.name!, object as core.PersistentVolume);
   }
-  const when = `the backup of the cluster ${cluster.name ?? cluster.id} from ${header.takenAt}`;
-  if (!namespace)
-    throw new UsageError(
-      `${when} has no namespace ${name}: check the name, or restore an earlier backup, such as FILE.replaced-TIME beside it`,
-    );
-  if (namespace.metadata.deletionTimestamp)
-    throw new UsageError(`in ${when}, ${name} is already being deleted: restore an earlier backup`);
+  if (!namespace || namespace.metadata.deletionTimestamp)
+    throw new NamespaceNotSaved(header, name, namespace !== undefined);
   return { ...saved, header: { ...header, cluster }, namespace };
 }
 

@@ -5,7 +5,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { SIMULATED_VOLUMES_DIR } from "../../api/rules/local-volumes.ts";
 import { volumeMatchesNode } from "../../api/rules/volumes.ts";
 import { ignoreNotFound } from "../../api/status.ts";
-import { persistentVolumeClaims, persistentVolumes } from "../../client/resources.ts";
+import { persistentVolumeClaims, persistentVolumes, pods } from "../../client/resources.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { localPathVolumes } from "../../provisioner/volume-types.ts";
@@ -14,7 +14,13 @@ import { forgetVolume, getVolume, replaceVolume } from "../delivery/deliver.ts";
 import { onNode, placeVolume, usersOf } from "../delivery/placement.ts";
 import { provisionedDirectoryOf, withPathIn } from "../provisioned.ts";
 import type { RunningCluster } from "../running-cluster.ts";
-import { type ClaimDecision, type ClaimState, decideClaim, volumeForCreation } from "./claims.ts";
+import {
+  type ClaimDecision,
+  type ClaimState,
+  decideClaim,
+  podsHolding,
+  volumeForCreation,
+} from "./claims.ts";
 import type { SavedNamespace } from "./unpack.ts";
 
 /** Milliseconds for a deletion to end, and for a PVC to be bound. */
@@ -96,6 +102,18 @@ async function planVolume(
 const isSimulated = ({ spec }: core.PersistentVolume): boolean =>
   (spec.hostPath ?? spec.local)?.path.startsWith(SIMULATED_VOLUMES_DIR) ?? false;
 
+/** Says why waiting for a PVC's deletion is in vain, if it is. */
+async function findHolders(
+  { api }: RunningCluster,
+  { liveClaim }: VolumePlan,
+): Promise<string | undefined> {
+  if (!liveClaim) return undefined;
+  const { namespace } = liveClaim.metadata;
+  const names = podsHolding(liveClaim, (await api.list<core.Pod>({ ...pods, namespace })).items);
+  if (names.length === 0) return undefined;
+  return `it is being deleted, but pods still use it: run 'kubectl -n ${namespace} delete pod ${names.join(" ")}', and try again`;
+}
+
 /**
  * Changes nothing. It waits for the deletion of the former objects.
  * @param isInBackup whether the backup has a volume's directory
@@ -107,18 +125,25 @@ export async function planVolumes(
   saved: SavedNamespace,
   claims: readonly core.PersistentVolumeClaim[],
   isInBackup: (directory: string) => boolean,
-  emptyVolumes: boolean,
+  { emptyVolumes, note }: { emptyVolumes: boolean; note(line: string): void },
 ): Promise<VolumePlan[]> {
   const plans: VolumePlan[] = [];
   for (const claim of claims) {
     const volume = saved.volumes.get(claim.spec.volumeName ?? "");
     if (!volume) continue;
-    let plan!: VolumePlan;
+    let plan = await planVolume(running, saved, claim, volume, isInBackup);
     const isSettled = async (): Promise<boolean> => {
       plan = await planVolume(running, saved, claim, volume, isInBackup);
       return plan.decision !== "wait";
     };
-    await pollUntil(isSettled, { interval: 500, timeout: SETTLE_TIMEOUT });
+    if (plan.decision === "wait") {
+      const holders = await findHolders(running, plan);
+      if (holders) plan.obstacle = holders;
+      else {
+        note(`Waiting for the deletion of the PVC ${claim.metadata.name} and its volume to end.`);
+        await pollUntil(isSettled, { interval: 500, timeout: SETTLE_TIMEOUT });
+      }
+    }
     const mayBeEmpty = emptyVolumes || isSimulated(volume);
     const isAccepted =
       plan.decision === "superseded"

@@ -1,5 +1,7 @@
 // `kubun restore --namespace`: puts one namespace of a backup into a running cluster.
 
+import type { BackupLocation } from "../../backup/location.ts";
+import { findBackupWith, NamespaceNotSaved } from "../../backup/namespace/other-backups.ts";
 import { restoreNamespace } from "../../backup/namespace/restore.ts";
 import { RunningCluster } from "../../backup/running-cluster.ts";
 import type { BackupPart } from "../../backup/state.ts";
@@ -16,9 +18,16 @@ import { runAsMappedRoot } from "../model/mapped-root.ts";
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
+export interface BackupSource {
+  /** @param waits is aborted by a signal that arrives while the parts are read */
+  open(waits: AbortController): Promise<AsyncIterable<BackupPart>>;
+  /** Where the file is. Undefined for standard input. */
+  location(): BackupLocation | undefined;
+}
+
 /** Returns the exit code. */
 export async function restoreIntoCluster(
-  open: () => Promise<AsyncIterable<BackupPart>>,
+  backup: BackupSource,
   selector: ClusterSelector,
   name: string,
   emptyVolumes: boolean,
@@ -35,7 +44,17 @@ export async function restoreIntoCluster(
   await using stores =
     cluster.runtime === "none" ? undefined : await openAllNodes({ "data-dir": dir.path });
   const nodes = [...(stores?.byName.values() ?? [])];
-  const result = await restoreNamespace(await open(), running, { name, emptyVolumes, nodes, note });
+  const waits = new AbortController();
+  const options = { name, emptyVolumes, nodes, signal: waits.signal, note };
+  const result = await restoreNamespace(await backup.open(waits), running, options).catch(
+    async (error: unknown) => {
+      if (!(error instanceof NamespaceNotSaved)) throw error;
+      const location = backup.location();
+      const other =
+        location && (await findBackupWith(location, name, [cluster.id, error.clusterId]));
+      throw other ? new UsageError(`${error.fact}: restore ${other}, which has it`) : error;
+    },
+  );
   const counts = `${plural(result.objects, "object")}, ${plural(result.images, "image")} and ${plural(result.volumes, "volume")}`;
   process.stdout.write(
     `Restored ${counts} to the namespace ${name} of ${clusterTitle(dir)}, as of ${result.takenAt}\n`,

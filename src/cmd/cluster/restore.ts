@@ -21,6 +21,7 @@ import { clusterNameFlag, lockClusterToStart } from "../model/find-cluster.ts";
 import { bool, command, type Flag, optionalText, UsageError } from "../model/flags.ts";
 import { interruptible } from "../model/interruptible.ts";
 import { runAsMappedRoot } from "../model/mapped-root.ts";
+import type { BackupSource } from "./restore-namespace.ts";
 
 const cidr = (help: string): Flag<string | undefined> => ({
   ...optionalText(
@@ -40,8 +41,9 @@ async function open(
   configFile: string | undefined,
   files: string | undefined,
   note: (line: string) => void,
+  waits?: AbortController,
 ): Promise<AsyncIterable<BackupPart>> {
-  if (source === "-") return decodeArchive(interruptible(standardInput()), "standard input");
+  if (source === "-") return decodeArchive(interruptible(standardInput(), waits), "standard input");
   const { location, name } = openLocation(source, configFile);
   if (!name) {
     const all = (await location.list()).filter((file) => file.endsWith(".backup")).sort();
@@ -55,7 +57,7 @@ async function open(
     throw new UsageError(
       `--files is for an etcd snapshot in a local file, and ${source} is not one`,
     );
-  return decodeArchive(interruptible(location.read(name)), source);
+  return decodeArchive(interruptible(location.read(name), waits), source);
 }
 
 /** Only root of a user namespace can give a rootless cluster's files their owners. */
@@ -138,8 +140,12 @@ export default command({
           `--${other ?? "share"} is for a new cluster, and can't be used with --namespace`,
         );
       const { restoreIntoCluster } = await import("./restore-namespace.ts");
-      const read = () => open(source, values["s3-config"], values.files, () => {});
-      return await restoreIntoCluster(read, values, values.namespace, values["empty-volumes"]);
+      const backup: BackupSource = {
+        open: (waits) => open(source, values["s3-config"], values.files, () => {}, waits),
+        location: () =>
+          source === "-" ? undefined : openLocation(source, values["s3-config"], true).location,
+      };
+      return await restoreIntoCluster(backup, values, values.namespace, values["empty-volumes"]);
     }
     const { dir, name } = await lockClusterToStart(values);
     const notes: string[] = [];

@@ -3,8 +3,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 /**
  * Throws after SIGINT or SIGTERM, also while it waits for an item, so that the consumer can clean
  * up. A second signal ends the process.
+ *
+ * @param waits is aborted too. A consumer that waits for anything between two items needs it
  */
-export async function* interruptible<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+export async function* interruptible<T>(
+  items: AsyncIterable<T>,
+  waits?: AbortController,
+): AsyncGenerator<T> {
   const source = items[Symbol.asyncIterator]();
   let interruption: Error | undefined;
   let endWait: ((error: Error) => void) | undefined;
@@ -12,6 +17,7 @@ export async function* interruptible<T>(items: AsyncIterable<T>): AsyncGenerator
     if (interruption) process.exit(1);
     interruption = new Error("interrupted; nothing was changed");
     endWait?.(interruption);
+    waits?.abort(interruption);
   };
   process.on("SIGINT", interrupt).on("SIGTERM", interrupt);
   try {

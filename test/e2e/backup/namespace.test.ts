@@ -107,7 +107,12 @@ describe.skipIf(lacks(...containers))("a deleted namespace", () => {
       const restore = (...args: string[]) => host.run(["kubun", "restore", ...args]);
       expect(await restore("shop.backup", "-n", "other")).toMatchObject({
         code: 2,
-        stderr: expect.stringContaining("has no namespace other"),
+        stderr: expect.stringMatching(/has no namespace other.* namespaces: default, .*team/),
+      });
+      await host.sh("mkdir later; cp shop.backup later/f; kubun backup later/f");
+      expect(await restore("later/f", "-n", "team")).toMatchObject({
+        code: 2,
+        stderr: expect.stringMatching(/has no namespace team: restore \S*later\/f.replaced-\d+/),
       });
       expect(await restore("bare.backup", "-n", "team")).toMatchObject({
         code: 2,
@@ -168,6 +173,25 @@ EOF`);
         "newer",
         "2",
       ]);
+    },
+    TIMEOUT,
+  );
+
+  test(
+    "says what holds a deleted PVC, and SIGTERM ends the wait for it",
+    async () => {
+      await host.sh(`kubectl patch pvc data-db-0 --type json -p '[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/hold"}]'
+        kubectl delete pvc data-db-0 --wait=false`);
+      expect(await host.run(["kubun", "restore", "shop.backup", "-n", "team"])).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining("kubectl -n team delete pod db-0"),
+      });
+      const output =
+        await host.sh(`kubectl delete statefulset db; kubectl delete pod db-0 --now --ignore-not-found
+        kubun restore shop.backup -n team 2>log & pid=$!
+        until grep -qs Waiting log; do kill -0 $pid || break; sleep 0.1; done
+        kill $pid; wait $pid || cat log`);
+      expect(output).toMatch(/Waiting for the deletion of the PVC data-db-0.*interrupted/s);
     },
     TIMEOUT,
   );
