@@ -128,8 +128,14 @@ export async function mountSystem(
   // The node has a /opt/cni/bin of its own, so the machine's plugins go to another
   // directory that the runtime searches.
   const pluginDir = ["/usr/libexec/cni", "/usr/lib/cni"].find((path) => !existsSync(path));
-  if (pluginDir && existsSync(CNI_BIN_DIR))
+  if (!pluginDir || !existsSync(CNI_BIN_DIR)) return;
+  try {
     tree.bind({ source: CNI_BIN_DIR, path: pluginDir, readOnly: true });
+  } catch (err) {
+    // /usr is read-only on the node if it got no overlay.
+    if ((err as NodeJS.ErrnoException).code !== "EROFS") throw err;
+    logger("kubun").warn("Failed to give the node the machine's CNI plugins", { err });
+  }
 }
 
 /** kubun's files, outermost first. */

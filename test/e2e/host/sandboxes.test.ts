@@ -492,7 +492,7 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
     expect(await refusal()).toMatch(/has enforced network policies.*--allow-unenforced-policies/);
     // A restore leaves no such file.
     await shell.run(`rm ${marker}`);
-    expect(await refusal()).toContain("has network policies, such as NetworkPolicy default/old");
+    expect(await refusal()).toContain("has network policies, such as networkpolicies/default/old");
 
     expect(
       await shell.run(`kubun up --detach --allow-unenforced-policies; ${BUILD_BOX}`),
