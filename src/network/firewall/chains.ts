@@ -13,6 +13,13 @@ export interface FirewallRule {
   blocksAll: boolean;
   /** Whether the rule accepts what it matches, so that its order among kubun's does not matter. */
   accepts: boolean;
+  /**
+   * Whether it drops or rejects without naming an address, port or interface, as a rate-limited
+   * reject does, or one for all of TCP. A chain that ends in such rules has them as its policy.
+   */
+  blocksRest?: boolean;
+  /** Whether it only counts or logs. */
+  isInert?: boolean;
   /** The rule's arguments, with legacy iptables. */
   words?: readonly string[];
   /** The text of the match, if this is one of kubun's rules. */
@@ -131,8 +138,17 @@ function matches(
 
 export const matchText = (match: Match): string => `${match.direction} ${match.peer}`;
 
-export const dropsByDefault = ({ hasDropPolicy, rules }: FirewallChain): boolean =>
-  hasDropPolicy || rules.some((r) => r.blocksAll && r.kubunMatch === undefined);
+/** The index of the first rule that acts as the chain's policy, or -1. */
+function policyIndex({ rules }: FirewallChain): number {
+  const blocking = rules.findIndex((r) => r.blocksAll && r.kubunMatch === undefined);
+  const reachable = rules.slice(0, blocking < 0 ? undefined : blocking);
+  const lastDenial = reachable.findLastIndex((r) => !r.accepts && !r.blocksRest && !r.isInert);
+  const closing = reachable.findIndex((r, index) => r.blocksRest && index > lastDenial);
+  return closing < 0 ? blocking : closing;
+}
+
+export const dropsByDefault = (chain: FirewallChain): boolean =>
+  chain.hasDropPolicy || policyIndex(chain) >= 0;
 
 export interface Change {
   remove: FirewallRule[];
@@ -147,7 +163,7 @@ export interface Change {
  * counts as the chain's policy. Returns undefined if no change is needed.
  */
 export function planChange(chain: FirewallChain, peers: readonly string[]): Change | undefined {
-  const blockingIndex = chain.rules.findIndex((r) => r.blocksAll && r.kubunMatch === undefined);
+  const blockingIndex = policyIndex(chain);
   const reachable = chain.rules.slice(0, blockingIndex < 0 ? undefined : blockingIndex);
   const reachableMatches = reachable.map((r) => r.kubunMatch);
   const desired = matches(peers, chain);

@@ -55,6 +55,31 @@ describe("accept rules for a cluster are inserted", () => {
       ["-I INPUT 1 -i"],
     ],
     [
+      "before the rules that refuse the rest of each protocol",
+      "-P INPUT DROP\n-A INPUT -s 10.0.0.5/32 -j DROP\n-A INPUT -p udp -j REJECT --reject-with icmp-port-unreachable\n-A INPUT -j LOG\n-A INPUT -p tcp -j REJECT --reject-with tcp-reset\n-A INPUT -j REJECT",
+      ["-I INPUT 2 -i"],
+    ],
+    [
+      "before a closing rule with a rate limit, or for new connections",
+      "-P INPUT DROP\n-A INPUT -m limit --limit 5/sec -j REJECT\n-P FORWARD ACCEPT\n-A FORWARD -m conntrack --ctstate INVALID,NEW -j DROP",
+      ["-I INPUT 1 -i", "-I FORWARD 1 -i", "-I FORWARD 2 -o"],
+    ],
+    [
+      "behind such a rule, if a denial follows it",
+      "-P INPUT DROP\n-A INPUT -p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP",
+      ["-A INPUT -i kb-0badcafe"],
+    ],
+    ...[
+      "-p udp -j DROP",
+      "! -p udp -j REJECT",
+      "-p tcp -m tcp --dport 22 -j REJECT",
+      "-m conntrack ! --ctstate NEW -j DROP",
+    ].map((rule): [string, string, string[]] => [
+      `behind ${rule}`,
+      `-P INPUT DROP\n-A INPUT ${rule}`,
+      ["-A INPUT -i kb-0badcafe"],
+    ]),
+    [
       "no second time",
       `-P INPUT DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`,
       [],
@@ -186,6 +211,41 @@ test("rules of nftables go before the first that refuses all, and are found agai
     "delete rule ip filter FORWARD handle 20",
     "delete rule ip filter FORWARD handle 21",
   ]);
+});
+
+const match = (left: object, right: unknown, op = "==") => ({ match: { op, left, right } });
+const [reject, drop, limit] = [{ reject: {} }, { drop: null }, { limit: { rate: 5 } }];
+const tcp = match({ meta: { key: "l4proto" } }, "tcp");
+
+test.each<[string, Record<string, unknown>[], boolean]>([
+  ["a rate-limited reject", [match({ meta: { key: "pkttype" } }, "host"), limit, reject], true],
+  ["iptables' reject of TCP", [tcp, { counter: {} }, { xt: { name: "REJECT" } }], true],
+  [
+    "a drop of new connections",
+    [match({ ct: { key: "state" } }, ["invalid", "new"], "in"), drop],
+    true,
+  ],
+  ["a drop of invalid packets", [match({ ct: { key: "state" } }, "invalid", "in"), drop], false],
+  ["a drop of all but new ones", [match({ ct: { key: "state" } }, "new", "!="), drop], false],
+  ["a drop of broadcasts", [match({ meta: { key: "pkttype" } }, "broadcast"), drop], false],
+  ["a drop of floods", [{ limit: { rate: 5, inv: true } }, drop], false],
+  ["a drop of TCP", [tcp, drop], false],
+  ["a reject of a port", [match({ payload: { field: "dport" } }, 22), reject], false],
+  ["a rate-limited log", [limit, { log: {} }], false],
+])("in nftables, only a closing rule comes after the accept rules: %s", (_, expr, isBefore) => {
+  const chain = {
+    family: "inet",
+    table: "f",
+    name: "i",
+    type: "filter",
+    hook: "input",
+    policy: "drop",
+  };
+  const rules = [expr, [{ counter: {} }]].map((expr, i) => ({
+    rule: { chain: "i", handle: i + 1, expr },
+  }));
+  const [parsed] = chainsOf({ nftables: [{ chain }, ...rules] }, TAG);
+  expect(planChange(parsed!, links)!.before?.position).toBe(isBefore ? 1 : undefined);
 });
 
 test("the type of an address, which nftables' JSON leaves out, is taken from its text", () => {

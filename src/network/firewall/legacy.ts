@@ -43,6 +43,18 @@ const optionValue = (words: readonly string[], ...options: string[]): string | u
   return i < 0 ? undefined : words[i + 1];
 };
 
+/** The conditions that hold for new connections from anywhere. */
+const GENERAL =
+  /-m limit --limit \S+( --limit-burst \d+)?|-m pkttype --pkt-type unicast|-m (conntrack --ctstate|state --state) \S*NEW\S*/g;
+
+function blocksRest(words: readonly string[], hook: Hook): boolean {
+  const target = optionValue(words, "-j");
+  const text = words.join(" ").replace(GENERAL, "");
+  // Each protocol has its own way to refuse, whereas a drop of one protocol is a denial.
+  const rest = target === "REJECT" ? text.replace(/-p (tcp|udp)( -m \1(?= -j))?/, "") : text;
+  return (target === "REJECT" || target === "DROP") && !hasCondition(rest.split(" "), hook);
+}
+
 /** The chains of a family's filter table. `tag` is the comment of our rules. */
 export function parseChains(
   printed: string,
@@ -87,6 +99,8 @@ export function parseChains(
           position: i + 1,
           blocksAll: blocksAll(verdictOf(r, hook), verdicts, [name]),
           accepts: optionValue(r.words, "-j") === "ACCEPT",
+          blocksRest: blocksRest(r.words, hook),
+          isInert: [undefined, "LOG", "NFLOG"].includes(optionValue(r.words, "-j", "-g")),
           words: r.words,
           ...ownMatchOf(r),
         })),

@@ -86,8 +86,34 @@ const localDestination = {
 const isLocalDestination = (expression: Expression): boolean =>
   isDeepStrictEqual(expression, localDestination);
 
-const isAddressType = ({ xt }: Expression): boolean =>
-  (xt as { name?: string } | null | undefined)?.name === "addrtype";
+const targetOf = ({ xt }: Expression): string | undefined =>
+  (xt as { name?: string } | null | undefined)?.name;
+
+const isInert = (expression: Expression): boolean =>
+  Object.keys(expression).every((key) => nonMatchingKeys.has(key)) ||
+  nonTerminating.has(targetOf(expression) ?? "");
+
+/** Whether a condition holds for new connections from anywhere. @param isReject the rule's verdict */
+function isGeneral({ limit, match }: Expression, isReject: boolean): boolean {
+  // "limit rate over" matches only a flood.
+  if (limit) return !(limit as { inv?: boolean }).inv;
+  const { op = "", left, right } = (match ?? {}) as ListedMatch;
+  if (op !== "==" && op !== "in") return false;
+  if (left?.meta?.key === "pkttype") return right === "host";
+  if (left?.ct?.key === "state") return JSON.stringify(right).includes('"new"');
+  // Each protocol has its own way to refuse, whereas a drop of one protocol is a denial.
+  const key = left?.meta?.key ?? left?.payload?.field ?? "";
+  return isReject && ["l4proto", "protocol", "nexthdr"].includes(key);
+}
+
+function blocksRest({ expr }: ListedRule): boolean {
+  const conditions = expr.filter((e) => !isInert(e));
+  const verdict = conditions.pop() ?? {};
+  const isReject = "reject" in verdict || targetOf(verdict) === "REJECT";
+  return (isReject || "drop" in verdict) && conditions.every((e) => isGeneral(e, isReject));
+}
+
+const isAddressType = (expression: Expression): boolean => targetOf(expression) === "addrtype";
 
 /** Whether any rule has an iptables addrtype match, whose type the JSON omits. */
 export const hidesAddressTypes = ({ nftables }: Listing): boolean =>
@@ -132,10 +158,7 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
     if ("drop" in verdict || "reject" in verdict) return "block";
     if ("return" in verdict || "accept" in verdict) return "pass";
     // nft before 1.0.4 does not name the target, which may then be REJECT.
-    if ("xt" in verdict)
-      return nonTerminating.has((verdict.xt as { name?: string } | null)?.name ?? "")
-        ? undefined
-        : "block";
+    if ("xt" in verdict) return isInert(verdict) ? undefined : "block";
     const { target } = (verdict.jump ?? verdict.goto ?? {}) as { target?: string };
     return target === undefined ? undefined : { chain: target };
   };
@@ -155,6 +178,8 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
                 chain.name,
               ]),
               accepts: r.expr.some((e) => "accept" in e),
+              blocksRest: blocksRest(r),
+              isInert: r.expr.every((e) => isInert(e) || "match" in e || "limit" in e),
               ...withText(
                 r.comment === tag ? matchTextOf(r) : matchTextFromComment(r.comment, tag),
               ),
@@ -183,7 +208,8 @@ function matchTextOf({ expr }: ListedRule): string {
 }
 
 interface ListedMatch {
-  left?: { meta?: { key?: string }; payload?: { field?: string } };
+  op?: string;
+  left?: { meta?: { key?: string }; ct?: { key?: string }; payload?: { field?: string } };
   right?: string | { prefix?: { addr: string; len: number } };
 }
 
