@@ -1,4 +1,4 @@
-// What a node reports about its machine's own firewall, for `kubun reach`.
+// What a node reports about its machine's own firewall and its node ports, for `kubun reach`.
 import type * as core from "../gen/core/v1.ts";
 
 /** Has a NodeFirewall as JSON, on the Node of a machine whose firewall drops input by default. */
@@ -44,3 +44,6 @@ export function findFirewallDoubt(
   }
   return undefined;
 }
+
+/** Lists the CIDRs in which a node serves node ports, with commas. Absent if it has no limit. */
+export const NODE_PORTS_ANNOTATION = "kubun.dev/nodeport-addresses";

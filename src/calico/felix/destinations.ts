@@ -2,8 +2,16 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf, usablePort } from "../../api/rules/endpoint-slices.ts";
-import { familyOf } from "../../api/rules/ip.ts";
+import {
+  contains,
+  familyOf,
+  type Network,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { explainMissingPorts } from "../../api/rules/missing-ports.ts";
+import { NODE_PORTS_ANNOTATION } from "../../api/rules/node-firewall.ts";
+import { loadBalancerSourceRanges } from "../../api/rules/source-ranges.ts";
 import { keyOf } from "../../client/resources.ts";
 import { podAddresses } from "./convert/kubernetes.ts";
 import type { ReachQuery } from "./reach.ts";
@@ -15,6 +23,8 @@ interface Dialed {
   port: number;
   /** The client's node. */
   node: string | undefined;
+  /** The client's addresses, if it has its own. */
+  sources?: readonly string[];
 }
 
 interface Objects {
@@ -99,9 +109,50 @@ function hostPortOf(dialed: Dialed, node: string | undefined, { pods }: Objects)
     });
 }
 
+/** A node writes its own annotation, so it may be anything. */
+function validNetwork(cidr: string): Network[] {
+  try {
+    return [parseNetwork(cidr)];
+  } catch {
+    return [];
+  }
+}
+
+/** Whether a list has CIDRs of the address's family, and none with the address. */
+function excludes(cidrs: readonly string[], ip: string): boolean {
+  const address = parseAddress(ip)!;
+  const networks = cidrs.flatMap(validNetwork).filter(({ family }) => family === address.family);
+  return networks.length > 0 && !networks.some((network) => contains(network, address));
+}
+
+/** Says why kube-proxy does not serve an address of a Service to the client, if it does not. */
+function findExclusion(
+  dialed: Dialed,
+  node: string | undefined,
+  objects: Objects,
+): string | undefined {
+  const { service, servicePort } = dialedServiceOf(dialed, node, objects) ?? {};
+  if (!service || !servicePort) return undefined;
+  const { address, port, sources = [] } = dialed;
+  if (port !== servicePort.port || !addressesOf(service).includes(address)) {
+    const { annotations } = objects.nodes.find(({ metadata }) => metadata.name === node)!.metadata;
+    const served = annotations?.[NODE_PORTS_ANNOTATION] ?? "";
+    return excludes(served.split(","), address)
+      ? `node ${node} serves node ports only on its addresses in ${served} (nodeport-addresses)`
+      : undefined;
+  }
+  const source = sources.find((ip) => familyOf(ip) === familyOf(address));
+  const isBalancer = service.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address);
+  return source && isBalancer && excludes(loadBalancerSourceRanges(service), source)
+    ? `the loadBalancerSourceRanges of Service ${keyOf(service)} exclude ${source}`
+    : undefined;
+}
+
 /** Says why an address of a Service leads nowhere, if it does. */
 export function findDeadEnd(dialed: Dialed, objects: Objects): string | undefined {
   const node = nodeAt(objects.nodes, dialed.address);
+  const exclusion = findExclusion(dialed, node, objects);
+  if (exclusion) return exclusion;
   if (endpointsOf(dialed, node, objects).length + hostPortOf(dialed, node, objects).length > 0)
     return undefined;
   const { service, servicePort } = dialedServiceOf(dialed, node, objects) ?? {};

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { NODE_PORTS_ANNOTATION } from "../../api/rules/node-firewall.ts";
 import { endpointSlices, networkPolicies, nodes, pods, services } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { etcdLeaseHolder } from "../kube-controllers/etcd-lease.ts";
@@ -139,6 +140,42 @@ test("there is no verdict for a node port at an address of this machine that no 
   expect((await ask("203.0.113.9", "30080")).unknown).toMatch(/no Node lists this address/);
   expect((await ask("203.0.113.9", "443")).allowed).toBe(true);
   expect((await ask("192.0.2.3", "30080")).allowed).toBe(true);
+});
+
+test("a node port is a dead end at an address that the node's nodeport-addresses exclude", async () => {
+  const { api, ask } = await clusterWith([{}]);
+  const limit = (name: string, cidrs: string) =>
+    api.patch({ ...nodes, name }, "merge", {
+      metadata: { annotations: { [NODE_PORTS_ANNOTATION]: cidrs } },
+    });
+  await limit("n1", "198.51.100.0/24,::/0");
+  await limit("n3", "nonsense,192.0.2.0/24");
+  expect([await ask("192.0.2.1"), await ask("192.0.2.3")]).toEqual([false, true]);
+});
+
+test.each([
+  ["192.0.2.0/24", "203.0.113.1", false],
+  ["192.0.2.0/24", "203.0.113.2", true],
+  ["10.0.0.0/8", "203.0.113.1", true],
+  ["2001:db8::/32", "203.0.113.1", true],
+])("source ranges apply to a pod at the load balancer IP: %s, %s", async (range, to, isAllowed) => {
+  const { api, ask } = await clusterWith([{}]);
+  await api.patch({ ...services, namespace, name: "s" }, "merge", {
+    spec: { loadBalancerSourceRanges: [range], externalIPs: ["203.0.113.2"] },
+    status: { loadBalancer: { ingress: [{ ip: "203.0.113.1" }] } },
+  });
+  expect(await ask(to, "80")).toBe(isAllowed);
+});
+
+test.each([
+  ["127.0.0.1", "the pod's own loopback"],
+  ["203.0.113.9", "firewalls on the way are not checked"],
+])("the verdict for %s says what it does not cover", async (to, note) => {
+  const { api } = await clusterWith([]);
+  const from = { namespace, name: "client" };
+  expect((await reachability(api, { from, to, protocol: "TCP", port: "1" })).ingress).toContain(
+    note,
+  );
 });
 
 test("a Local node port of the client's own node keeps the client's address", async () => {

@@ -29,6 +29,7 @@ import {
   statefulSets,
 } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { isLoopback } from "../../network/model/ports.ts";
 import { collectionsOf, withUnpackedMetadata } from "../model/either-group.ts";
 import { runsCalicoOnEtcd } from "../model/on-etcd.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
@@ -37,6 +38,7 @@ import { findBlindSpot, findUnenforcedDenial } from "./blind-spots.ts";
 import { findBlockedPorts } from "./blocked-ports.ts";
 import { clusterDnsBackends } from "./cluster-dns.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
+import { podAddresses } from "./convert/kubernetes.ts";
 import { destinationsOf, findDeadEnd, nodeAt } from "./destinations.ts";
 import { evaluateReachability, type PolicyObjects, type ReachQuery } from "./reach.ts";
 
@@ -146,7 +148,9 @@ async function evaluateAddress(
     api.list<coreV1.Service>(services),
   ]);
   const known = { ...objects, pods: podList.items, services: serviceList.items };
-  const dialed = { address: query.to, protocol, port: query.port, node: query.from.spec.nodeName };
+  const { nodeName: node, hostNetwork } = query.from.spec;
+  const sources = hostNetwork ? [] : podAddresses(query.from);
+  const dialed = { address: query.to, protocol, port: query.port, node, sources };
   const cluster = { ...known, nodes: objects.nodes ?? [] };
   const destinations = destinationsOf(dialed, cluster);
   const hostBackends = clusterDnsBackends(known);
@@ -161,7 +165,8 @@ async function evaluateAddress(
   const result = refusals.find(({ unknown }) => !unknown) ?? refusals[0] ?? results[0]!;
   const isUnlisted = isOwnAddress && !nodeAt(objects.nodes ?? [], query.to);
   const doubt = objects.nodes
-    ? isUnlisted && "no Node lists this address of this machine; use the Node's"
+    ? isUnlisted &&
+      "no Node lists this address of this machine; ask for the INTERNAL-IP that 'kubectl get nodes -o wide' shows"
     : "the user may not list the nodes";
   const mayBeNodePort =
     doubt &&
@@ -169,7 +174,14 @@ async function evaluateAddress(
     known.services.some(({ spec }) => spec.ports?.some(({ nodePort }) => nodePort === query.port));
   if (mayBeNodePort) return withoutVerdict(result, `this may be a node port, and ${doubt}`);
   const isDirect = destinations[0]!.to === query.to && destinations[0]!.port === query.port;
-  return isDirect ? behindFirewall(result, query, query.to, protocol, cluster.nodes) : result;
+  if (!isDirect) return result;
+  const isOutside = !isOwnAddress && !nodeAt(cluster.nodes, query.to);
+  const note = isLoopback(query.to)
+    ? !hostNetwork && "this is the pod's own loopback, and not the machine's"
+    : isOutside && "firewalls on the way are not checked";
+  const noted =
+    note && result.allowed ? { ...result, ingress: `${result.ingress}; ${note}` } : result;
+  return behindFirewall(noted, query, query.to, protocol, cluster.nodes);
 }
 
 /**

@@ -15,6 +15,8 @@ export interface NodeParts extends NodeContext {
   runtime: NodeRuntime;
   kubeletOptions: KubeletOptions;
   proxyOptions: ProxyOptions;
+  /** Called during `create`, with the setting of the built-in kube-proxy. */
+  onNodePortAddresses(list: readonly string[] | undefined): void;
   /** Takes the mode of each kube-proxy that starts later than the node. */
   onProxyModeChanged(mode: ProxyMode): void;
 }

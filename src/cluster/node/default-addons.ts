@@ -22,10 +22,12 @@ async function overridesOf(settings: NodeSettings): Promise<Overrides> {
 }
 
 function createProxy(
-  { host, networking: { guard }, proxyOptions }: NodeParts,
+  { host, networking: { guard }, proxyOptions, onNodePortAddresses }: NodeParts,
   overrides: Overrides,
 ): Promise<Component> {
-  const { health = [], status = [] } = overrides?.proxy?.(proxyOptions).status ?? {};
+  const configured = overrides?.proxy?.(proxyOptions);
+  onNodePortAddresses(configured?.nodeportAddresses);
+  const { health = [], status = [] } = configured?.status ?? {};
   const chosen = [...health, ...status].filter(({ flag }) => flag !== undefined);
   guard?.publish(chosen.map(({ port }) => ({ ip: host.address, protocol: "tcp", port })));
   const listeners = chosen.map(

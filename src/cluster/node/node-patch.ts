@@ -1,7 +1,7 @@
 // Computes what a node adds to its Node object, besides what the kubelet writes.
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { FIREWALL_ANNOTATION } from "../../api/rules/node-firewall.ts";
+import { FIREWALL_ANNOTATION, NODE_PORTS_ANNOTATION } from "../../api/rules/node-firewall.ts";
 import {
   MACHINE_ADDRESS_ANNOTATION,
   MACHINE_LABEL,
@@ -14,6 +14,7 @@ import {
   type ProxyMode,
 } from "../../api/rules/proxy-mode.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { nodePortNetworks } from "../../proxy/node-port-addresses.ts";
 import { ATTACH_DETACH_ANNOTATION } from "./registration.ts";
 
 type Entries = Readonly<Record<string, string | undefined>>;
@@ -94,6 +95,12 @@ function networkCondition(
   };
 }
 
+/** Undefined if node ports are served on the node's own addresses, whatever those are. */
+function nodePortCidrs(list: readonly string[]): string | undefined {
+  if (list.length === 0 || list.includes("primary")) return undefined;
+  return (["IPv4", "IPv6"] as const).flatMap((family) => nodePortNetworks(list, family)).join();
+}
+
 /** A strategic merge patch, or undefined if the Node is complete. */
 export function nodePatch(
   node: core.Node,
@@ -103,6 +110,7 @@ export function nodePatch(
   proxyMode?: ProxyMode,
   policySupport?: PolicySupport,
   firewall?: string,
+  nodePortAddresses: readonly string[] = [],
 ): object | undefined {
   const { uid, labels: currentLabels, annotations: currentAnnotations } = node.metadata;
   const toRestore = saved?.uid === uid ? undefined : saved;
@@ -118,6 +126,7 @@ export function nodePatch(
     [PROXY_MODE_ANNOTATION]: proxyMode === "userspace" ? proxyMode : undefined,
     [POLICIES_ANNOTATION]: policySupport,
     [FIREWALL_ANNOTATION]: firewall,
+    [NODE_PORTS_ANNOTATION]: nodePortCidrs(nodePortAddresses),
     ...(machine && { [MACHINE_ADDRESS_ANNOTATION]: machine.addresses }),
   });
   const network = machine && networkCondition(node, machine, now);

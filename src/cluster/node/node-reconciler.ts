@@ -37,6 +37,8 @@ export interface NodeReconcilerOptions {
   machineNetworkStatus(): MachineNetworkStatus | undefined;
   /** The value of FIREWALL_ANNOTATION. */
   firewallReport(): string | undefined;
+  /** kube-proxy's setting. */
+  nodePortAddresses?: readonly string[] | undefined;
   proxyMode(): ProxyMode;
   allowsUnenforcedPolicies: boolean;
   hasFlannel: boolean;
@@ -116,6 +118,7 @@ export class NodeReconciler implements Component {
         proxyMode(),
         this.#policySupport(),
         this.#firewall,
+        this.#options.nodePortAddresses,
       );
       // The agent may update only its Node's status, but that subresource also carries the
       // metadata.

@@ -105,6 +105,7 @@ interface NodeState {
   kubelet?: KubeletService;
   policies?: PolicyAgent | undefined;
   reconciler?: NodeReconciler;
+  nodePortAddresses?: readonly string[] | undefined;
 }
 
 async function startComponents(
@@ -138,6 +139,9 @@ async function startComponents(
       handleProbeRequest: probeHandler(context, networking, runtime, state),
     },
     proxyOptions: proxyOptionsOf(context, networking),
+    onNodePortAddresses(list) {
+      state.nodePortAddresses = list;
+    },
     onProxyModeChanged(mode) {
       state.proxyMode = mode;
       state.reconciler?.syncNow();
@@ -282,6 +286,7 @@ async function startReconcilers(
     allowsUnenforcedPolicies: host.allowUnenforcedPolicies === true,
     hasFlannel: settings.cluster.network?.name === "flannel",
     machineNetworkStatus: () => links?.networkStatus,
+    nodePortAddresses: state.nodePortAddresses,
     firewallReport: () => guard?.firewallReport,
     syncNode: () => state.kubelet?.current?.syncNode(),
     onPodCidrsAssigned: (cidrs) =>

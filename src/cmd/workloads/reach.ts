@@ -46,7 +46,7 @@ async function podsNamed(
     throw new UsageError(
       isService
         ? `${word} is not a pod: give the Service's cluster IP`
-        : `${word} is an address, and the source must be a pod`,
+        : `${word} is an address, and the source must be a pod. For other machines, see "Another machine cannot connect" in the troubleshooting guide`,
     );
   });
   if (pods.length === 0) throw new UsageError(`found no pod of ${word}`);
