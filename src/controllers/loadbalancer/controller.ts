@@ -71,6 +71,9 @@ export function loadBalancerController(
       (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!,
     );
 
+  /** The last warning of each Service, so that it is recorded once. */
+  const warnings = new Map<string, string>();
+
   const reconcile = async (key: string): Promise<void> => {
     const service = all.lister.get(key);
     const allocated = addresses.lister.byIndex(INDEX, key);
@@ -125,12 +128,14 @@ export function loadBalancerController(
           event(services, service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer"),
         );
     }
-    if (service && next.warning)
+    if (service && next.warning && next.warning !== warnings.get(key))
       await execute(
         ctx.transport,
         sink,
         event(services, service, "Warning", "LoadBalancerIPIgnored", next.warning),
       );
+    if (next.warning) warnings.set(key, next.warning);
+    else warnings.delete(key);
     for (const address of allocated)
       if (next.toRelease.includes(address.metadata.name!))
         await execute(ctx.transport, sink, remove(ipAddresses, address));

@@ -66,6 +66,7 @@ test("spec.loadBalancerIP is allocated, or the reason against it is reported", (
   expect(planOf(service({ loadBalancerIP: "34.1.2.3" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({
     toAllocate: [],
     toRelease: [],
+    warning: expect.stringContaining("34.1.2.3 is not in"),
   });
 });
 
@@ -168,6 +169,8 @@ test("Services share the node's address by port, and keep their own", () => {
     ingress: ingressOf(own),
     warning: expect.stringContaining("in use by Service default/b"),
   });
+  // The Service had its own address before the node's was shared.
+  expect(sharing(on(80, "a", own), on(80, "b", node)).warning).toContain("in use");
   expect(sharing(on(22, "a")).warning).toContain("reserved");
   // Two Services got the address concurrently.
   expect([

@@ -166,8 +166,6 @@ export function planAddresses({
     toAllocate: ips.filter((ip) => !allocated.includes(ip)),
     toRelease: allocated.filter((ip) => !ips.includes(ip)),
     ...(isUpToDate ? {} : { ingress: ingressIps.map((ip) => ({ ip, ipMode: "VIP" })) }),
-    ...(reason && !isUpToDate
-      ? { warning: `${reason}, so the Service has ${ingressIps.join(" and ")}` }
-      : {}),
+    ...(reason ? { warning: `${reason}, so the Service has ${ingressIps.join(" and ")}` } : {}),
   };
 }
