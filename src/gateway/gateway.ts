@@ -55,6 +55,8 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
   isAddon?: boolean;
   /** Where kube-proxy's userspace mode on this machine records its clients. */
   clientRecordDir?: string;
+  /** The ports of `ingressAddress` that are refused to pods, so that it need not avoid them. */
+  heldPorts?: readonly number[];
   /** Called after each sync, with the sockets of `ingressAddress`. */
   onHostPorts?(sockets: HostPorts["sockets"]): void;
   /** Signs the certificates of names below localhost that have no Secret. */
@@ -85,6 +87,7 @@ export class Gateway implements Component {
   readonly #publisher: Publisher;
   readonly #leadership: Leadership;
   readonly #onHostPorts: GatewayOptions["onHostPorts"];
+  readonly #heldPorts: GatewayOptions["heldPorts"];
   readonly #isAddon: boolean;
   /** Two workers, so that routes change at once even while status updates are slow. */
   readonly #queue = new WorkQueue(
@@ -110,6 +113,7 @@ export class Gateway implements Component {
     localhostCa,
     backendNetwork,
     onHostPorts,
+    heldPorts,
     ...given
   }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
@@ -129,6 +133,7 @@ export class Gateway implements Component {
       },
     });
     this.#onHostPorts = onHostPorts;
+    this.#heldPorts = heldPorts;
     this.#isAddon = isAddon;
     const identity = isAddon ? nodeName : `${nodeName}_${randomUUID()}`;
     this.#leadership = new Leadership(transport, identity, () => this.#queue.add("serve"));
@@ -268,7 +273,7 @@ export class Gateway implements Component {
       this.#batchDelay = Math.min(Math.max(delay, batchDelays.min), batchDelays.max);
       // Open the host ports before publishing: users take an address in a status to mean that their
       // URL works.
-      await this.#hostPorts!.update(next.frontends, caches.pods).finally(() =>
+      await this.#hostPorts!.update(next.frontends, caches.pods, this.#heldPorts).finally(() =>
         this.#serveServices(next),
       );
       this.#onHostPorts?.(this.#hostPorts!.sockets);

@@ -179,6 +179,7 @@ test("a Service is synced again until its node port is free", async () => {
     portClaims: {
       claim: (_, claims) => new Map(isHeld ? claims.map((claim) => [claim, "other"]) : []),
       listen() {},
+      listeners: () => [],
     },
   });
   expect(events()).toEqual(["PortInUse 1"]);

@@ -25,7 +25,6 @@ import { rateLimited } from "../client/rate-limit.ts";
 import { endpointSlices, keyOf, nodes, serviceCidrs, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
-import type { PortClaims } from "../network/guard/port-claims.ts";
 import { hasMirroredLoopback } from "../network/mirrored-loopback.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
 import { errorMessage } from "../platform/errors.ts";
@@ -45,7 +44,7 @@ import { NftablesProxier } from "./nftables-proxier.ts";
 import { nodePortProblem } from "./own-addresses.ts";
 import type { NetworkOptions, Proxier } from "./proxier.ts";
 import { proxyOptions } from "./settings.ts";
-import { SharedPorts } from "./shared-ports.ts";
+import { type ServiceClaims, SharedPorts } from "./shared-ports.ts";
 import {
   isNodeTerminating,
   type ProxyStatus,
@@ -84,7 +83,7 @@ export interface ProxyOptions extends NetworkOptions, Partial<ProxySettings> {
    * Keeps the proxy from taking node ports and external IPs that another cluster on the machine
    * has.
    */
-  portClaims?: Pick<PortClaims, "claim" | "listen">;
+  portClaims?: ServiceClaims;
   /** Where to serve health checks and metrics. Addresses that are in use are skipped. */
   status?: StatusAddresses;
   /** False leaves NodePorts on 127.0.0.1 unserved, although `setSysctl` is given. */
@@ -575,6 +574,7 @@ export class KubeProxy implements Component, ProxyStatus {
   #scheduleResync(): void {
     if (this.#stop.signal.aborted) return;
     this.#resync = this.#clock.after(this.#options.nftablesSyncPeriod, () => {
+      for (const key of this.#sharedPorts?.syncClaims() ?? []) this.#markDirty(key);
       void this.resync().finally(() => this.#scheduleResync());
     });
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { PortClaim } from "../network/model/ports.ts";
+import type { Listener, PortClaim } from "../network/model/ports.ts";
 import { servicePorts } from "./service-ports.ts";
 import { SharedPorts } from "./shared-ports.ts";
 import { service } from "./testing.ts";
@@ -14,7 +14,9 @@ test("a Service does without a port that another cluster holds, until that is re
       claims.filter((c) => isHeld && c.address !== "192.0.2.2").map((c) => [c, "other"]),
     );
   };
-  const shared = new SharedPorts({ claim, listen() {} }, (key) => warnings.push(key));
+  const shared = new SharedPorts({ claim, listen() {}, listeners: () => [] }, (key) =>
+    warnings.push(key),
+  );
   const web = service("web", {
     clusterIP: "10.96.0.1",
     externalIPs: ["192.0.2.1", "192.0.2.2"],
@@ -36,4 +38,16 @@ test("a Service does without a port that another cluster holds, until that is re
   shared.set("web", undefined);
   shared.syncClaims();
   expect(claimed).toEqual([]);
+});
+
+test("a Service loses an external IP's port to a machine that joins later", () => {
+  const listeners: Listener[] = [];
+  const claim = (_: string, claims: readonly PortClaim[]) =>
+    new Map(listeners.map(({ owner }) => [claims[0]!, owner]));
+  const shared = new SharedPorts({ claim, listen() {}, listeners: () => listeners }, () => {});
+  const spec = { clusterIP: "10.96.0.1", externalIPs: ["192.0.2.2"], ports: [{ port: 10250 }] };
+  shared.set("web", service("web", spec));
+  expect(shared.syncClaims()).toEqual([]);
+  listeners.push({ owner: "the kubelet", protocol: "tcp", port: 10250, address: "192.0.2.2/32" });
+  expect(shared.syncClaims()).toEqual(["web"]);
 });

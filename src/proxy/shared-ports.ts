@@ -1,10 +1,12 @@
 // Claims the NodePorts and external IPs of Services, which a component or another cluster on the
 // machine may also use.
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { GATEWAY_SERVICE_LABEL } from "../api/rules/well-known.ts";
 import { isLocal, type PortClaims } from "../network/guard/port-claims.ts";
 import {
   describeClaim,
   type Endpoint,
+  INGRESS_CONTROLLER,
   type PortClaim,
   publicListener,
 } from "../network/model/ports.ts";
@@ -29,8 +31,10 @@ function claimsOf(service: coreV1.Service | undefined): PortClaim[] {
   });
 }
 
+export type ServiceClaims = Pick<PortClaims, "claim" | "listen" | "listeners">;
+
 export class SharedPorts {
-  readonly #claims: Pick<PortClaims, "claim" | "listen">;
+  readonly #claims: ServiceClaims;
   readonly #onConflict: (key: string, message: string) => void;
   /** The desired claims, by Service key. */
   readonly #desired = new Map<string, PortClaim[]>();
@@ -39,20 +43,24 @@ export class SharedPorts {
    * (see `describeClaim`).
    */
   #refused = new Map<string, string[]>();
+  /** The keys of the Services of Ingresses and Gateways. */
+  readonly #ofGateway = new Set<string>();
   /** True at first, to drop the claims of Services that were deleted while the proxy was down. */
   #changed = true;
+  /** The components' ports at the last claim. A machine that joins brings new ones. */
+  #listeners = "";
 
   /** @param onConflict called once for each port that a Service is refused */
-  constructor(
-    claims: Pick<PortClaims, "claim" | "listen">,
-    onConflict: (key: string, message: string) => void,
-  ) {
+  constructor(claims: ServiceClaims, onConflict: (key: string, message: string) => void) {
     this.#claims = claims;
     this.#onConflict = onConflict;
   }
 
   set(key: string, service: coreV1.Service | undefined): void {
     const desired = claimsOf(service);
+    if (service?.metadata.labels?.[GATEWAY_SERVICE_LABEL] === undefined)
+      this.#ofGateway.delete(key);
+    else this.#ofGateway.add(key);
     if (JSON.stringify(desired) === JSON.stringify(this.#desired.get(key) ?? [])) return;
     this.#changed = true;
     if (desired.length > 0) this.#desired.set(key, desired);
@@ -69,7 +77,9 @@ export class SharedPorts {
    * have to change.
    */
   syncClaims(): string[] {
-    if (!this.#changed && this.#refused.size === 0) return [];
+    const listeners = this.#desired.size > 0 ? JSON.stringify(this.#claims.listeners()) : "";
+    if (!this.#changed && this.#refused.size === 0 && listeners === this.#listeners) return [];
+    this.#listeners = listeners;
     const owners = this.#claims.claim("services", [...this.#desired.values()].flat());
     const before = this.#refused;
     this.#changed = false;
@@ -78,6 +88,8 @@ export class SharedPorts {
       const refused = desired.filter((claim) => owners.has(claim));
       if (refused.length > 0) this.#refused.set(key, refused.map(describeClaim));
       for (const claim of refused.filter((c) => !before.get(key)?.includes(describeClaim(c)))) {
+        // The controller serves its own Service there already.
+        if (this.#ofGateway.has(key) && owners.get(claim) === INGRESS_CONTROLLER) continue;
         const what = `${claim.address ? "External IP" : "Node port"} ${describeClaim(claim)}`;
         this.#onConflict(
           key,

@@ -4,12 +4,18 @@ import { join } from "node:path";
 import { metricsPorts, PROXY_HEALTH_PORT } from "../../api/rules/metrics-ports.ts";
 import { METRICS_PORT } from "../../gateway/settings.ts";
 import { PortClaims } from "../../network/guard/port-claims.ts";
-import { type Listener, onAddress } from "../../network/model/ports.ts";
+import {
+  INGRESS_CONTROLLER,
+  isLoopback,
+  type Listener,
+  onAddress,
+} from "../../network/model/ports.ts";
 import { type PodNetwork, wireGuardRequirements } from "../../network/pod-network.ts";
 import { readText } from "../../platform/files.ts";
 import { hostOf, urlPort } from "../../platform/url-port.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
+import { heldIngressPorts } from "../model/ingress-ports.ts";
 import { firstNodeIp } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 
@@ -44,7 +50,7 @@ function controlPlaneListeners(cluster: ClusterFile, hasNode: boolean): Listener
     ...tcp("kube-controller-manager", metricsPorts["kube-controller-manager"]),
     ...tcp("kube-scheduler", metricsPorts["kube-scheduler"]),
     ...(isAddonEnabled(cluster, "dns") ? tcp("cluster DNS", metricsPorts["kube-dns"]) : []),
-    ...(isAddonEnabled(cluster, "gateway") ? tcp("the Ingress controller", METRICS_PORT) : []),
+    ...(isAddonEnabled(cluster, "gateway") ? tcp(INGRESS_CONTROLLER, METRICS_PORT) : []),
   ];
   const hasPeers = controlPlanes > 1 || roleOf(cluster) === "control-plane";
   return [
@@ -83,20 +89,63 @@ export function listenersOf(cluster: ClusterFile, networks: readonly PodNetwork[
   ];
 }
 
+const remotely = (address: string, listeners: readonly Listener[]): Listener[] =>
+  listeners.map(({ owner, protocol, port }) => ({
+    owner,
+    protocol,
+    port,
+    address,
+    isRemote: true,
+  }));
+
+const NODE_OWNERS = ["the kubelet", "kube-proxy", "the pod network"];
+
+/**
+ * The ports of the nodes in a CIDR, which run what this machine's node runs.
+ * @param own this machine's listeners
+ */
+export const nodeListeners = (cidr: string, own: readonly Listener[]): Listener[] =>
+  remotely(
+    cidr,
+    own.filter(({ owner, yields }) => !yields && NODE_OWNERS.includes(owner)),
+  );
+
+/**
+ * The further ports of another control plane machine.
+ * @param apiServer the HOST:PORT at which this node reaches the API
+ */
+export const peerControlPlaneListeners = (
+  cidr: string,
+  apiServer: string | undefined,
+): Listener[] =>
+  remotely(cidr, [...apiListeners(apiServer), ...tcp("etcd", 2379, 2380), ...metricsListeners]);
+
+const apiListeners = (apiServer: string | undefined): Listener[] =>
+  apiServer ? tcp("the API server", urlPort(new URL(`https://${apiServer}`))) : [];
+
+const metricsListeners = Object.entries(metricsPorts).flatMap(([name, port]) => tcp(name, port));
+
 /**
  * What another node needs of the first machine.
  * @param apiServer the HOST:PORT at which that node reaches it
  */
 export function remoteListeners(podCidr: string, apiServer: string): Listener[] {
-  const url = new URL(`https://${apiServer}`);
-  const api = tcp("the API server", urlPort(url));
-  const others = [
-    kubeletListener(KUBELET_PORT),
-    ...Object.entries(metricsPorts).flatMap(([name, port]) => tcp(name, port)),
+  const api = apiListeners(apiServer);
+  return [
+    ...remotely(hostOf(new URL(`https://${apiServer}`)), api),
+    ...remotely(firstNodeIp(podCidr), [...api, kubeletListener(KUBELET_PORT), ...metricsListeners]),
   ];
-  const on = (address: string, listeners: readonly Listener[]): Listener[] =>
-    listeners.map((listener) => ({ ...listener, address, isRemote: true }));
-  return [...on(hostOf(url), api), ...on(firstNodeIp(podCidr), [...api, ...others])];
+}
+
+/** While the Ingress controller serves other machines, no pod or Service may take its ports. */
+export function claimIngressPorts(
+  { id, ingressAddress = [] }: Pick<ClusterFile, "id" | "ingressAddress">,
+  ports: readonly number[],
+): void {
+  const listeners = ingressAddress
+    .filter((ip) => !isLoopback(ip))
+    .flatMap((ip) => tcp(INGRESS_CONTROLLER, ...ports).map((l) => ({ ...l, ...onAddress(ip) })));
+  new PortClaims(id).listen("ingress", listeners);
 }
 
 /** Claims the ports for a start, and releases those of parts that it may not have. */
@@ -104,6 +153,8 @@ export function claimListeners(cluster: ClusterFile, listeners: readonly Listene
   const claims = new PortClaims(cluster.id);
   claims.listen("cluster", listeners);
   claims.listen("registry", []);
+  // Pods start before the controller does.
+  claimIngressPorts(cluster, isAddonEnabled(cluster, "gateway") ? heldIngressPorts(cluster) : []);
   if (cluster.proxyMode !== "userspace") claims.listen("services", []);
   if (!isAddonEnabled(cluster, "gateway") || !cluster.ingressAddress) claims.listen("gateway", []);
 }

@@ -14,7 +14,7 @@ import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import { firstNodeAddress, guardTable, proxyTable } from "../model/node-layout.ts";
 import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isInClusterNamespaces, isRootless } from "../model/user.ts";
-import { claimListeners, listenersOf } from "./cluster-listeners.ts";
+import { claimListeners, listenersOf, nodeListeners } from "./cluster-listeners.ts";
 import { originalSettings } from "./sysctls.ts";
 
 const NO_FIREWALL =
@@ -90,7 +90,9 @@ export async function installGuard(
   if (isRootless() && cluster.allowFrom?.length)
     throw new UsageError("--allow-from needs root: no route leads into a rootless cluster");
   const settings = guardSettings(cluster, machine);
-  claimListeners(cluster, settings.listeners);
+  const hostCidr = machine.hostCidr ?? cluster.worker?.settings.hostCidr;
+  const others = hostCidr ? nodeListeners(hostCidr, settings.listeners) : [];
+  claimListeners(cluster, [...settings.listeners, ...others]);
   if (isInClusterNamespaces()) return undefined;
   const hasNode = machine.networks.length > 0;
   const backend = await chooseBackend(cluster, settings.families, hasNode);

@@ -27,6 +27,7 @@ import type { Component } from "../../platform/component.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
+import { nodeListeners, peerControlPlaneListeners } from "../machine/cluster-listeners.ts";
 import {
   type GuardPart,
   hostNetworkPodPart,
@@ -56,7 +57,7 @@ const ADDONS = "cluster DNS or the Ingress controller";
 type Source = "services" | "slices" | "cidrs" | "pods" | "peers";
 
 /** The parts of one informer's objects, by their keys. Undefined until it has synced. */
-type Parts = Map<string, Partial<GuardState>> | undefined;
+type Parts = Map<string, NonNullable<GuardPart>> | undefined;
 
 export class GuardReconciler implements Component {
   readonly name = "guard";
@@ -236,17 +237,30 @@ export class GuardReconciler implements Component {
     ]);
   }
 
+  #claimPorts({ closed }: GuardState): void {
+    const { guard, claims, transport } = this.#options;
+    const own = guard.settings?.listeners ?? [];
+    claims.listen(
+      "addons",
+      closed.map(({ ip, ...port }) => ({ ...port, address: ip, owner: ADDONS })),
+    );
+    const ofPeers = [...this.#parts.peers!.values()].flatMap(
+      ({ allowedSources = [], isControlPlane }) =>
+        allowedSources.flatMap((cidr) => [
+          ...nodeListeners(cidr, own),
+          ...(isControlPlane ? peerControlPlaneListeners(cidr, transport.host) : []),
+        ]),
+    );
+    claims.listen("peers", ofPeers);
+  }
+
   async #sync(): Promise<void> {
-    const { guard, claims } = this.#options;
+    const { guard } = this.#options;
     const isDirty = this.#isDirty || this.#problem !== undefined;
     this.#isDirty = false;
     try {
       const state = isDirty ? this.#state() : undefined;
-      if (state)
-        claims.listen(
-          "addons",
-          state.closed.map(({ ip, ...port }) => ({ ...port, address: ip, owner: ADDONS })),
-        );
+      if (state) this.#claimPorts(state);
       const isNew = state !== undefined && !deepEqual(state, guard.state);
       if (isDirty || guard.isStale())
         await guard.ensure(this.#network, isNew ? state : undefined).catch(async (error) => {

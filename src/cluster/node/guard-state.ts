@@ -12,8 +12,10 @@ import { asCidr, type GuardState } from "../../network/model/model.ts";
 import type { Port } from "../../network/model/ports.ts";
 import { DNS_SLICE_MANAGER, MANAGED_BY_LABEL } from "../model/dns-slice.ts";
 
+const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
+
 /** Undefined if the object adds nothing, as most do. */
-export type GuardPart = Partial<GuardState> | undefined;
+export type GuardPart = (Partial<GuardState> & { isControlPlane?: boolean }) | undefined;
 
 /** The texts become firewall rules, and not every field is validated. */
 const validIps = (texts: readonly (string | undefined)[]): string[] =>
@@ -69,5 +71,6 @@ export function peerPart(node: core.Node): GuardPart {
     ...(node.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",") ?? []),
     ...(node.status?.addresses ?? []).flatMap((a) => (a.type === "InternalIP" ? [a.address] : [])),
   ]);
-  return ips.length > 0 ? { allowedSources: ips.map(asCidr) } : undefined;
+  const isControlPlane = node.metadata.labels?.[CONTROL_PLANE_LABEL] !== undefined;
+  return ips.length > 0 ? { allowedSources: ips.map(asCidr), isControlPlane } : undefined;
 }

@@ -119,15 +119,19 @@ export class HostPorts {
     );
   }
 
-  /** @param pods this node's pods, whose host ports are avoided */
-  async update(frontends: readonly Frontend[], pods: readonly core.Pod[]): Promise<void> {
+  /** @param pods this node's pods, whose host ports are avoided unless they are `held` */
+  async update(
+    frontends: readonly Frontend[],
+    pods: readonly core.Pod[],
+    held?: readonly number[],
+  ): Promise<void> {
     if (this.#addresses.length === 0) return;
     for (const scheme of ["http", "https"] as const) {
       const served = frontends.filter(
         (frontend) => isOnLocalhost(frontend) && frontend.port === standardPorts[scheme],
       );
       const candidates =
-        served.length > 0 ? candidatePorts(scheme, this.#preferred[scheme], pods) : [];
+        served.length > 0 ? candidatePorts(scheme, this.#preferred[scheme], pods, held) : [];
       const existing = this.#ports.get(scheme);
       if (existing && candidates.includes(existing.number)) {
         await existing.update(new Router(served));

@@ -27,14 +27,23 @@ export function hostPortsOf({ spec, status }: core.Pod): number[] {
   );
 }
 
-/** The ports to try in order; none if `preferred` is 0. */
+/**
+ * The ports to try in order; none if `preferred` is 0.
+ * @param held the ports that are refused to pods that do not have them yet
+ */
 export function candidatePorts(
   scheme: Scheme,
   preferred: number,
   pods: readonly core.Pod[],
+  held: readonly number[] = [],
 ): number[] {
   if (preferred === 0) return [];
-  const reserved = new Set(pods.flatMap(hostPortsOf));
+  const reserved = new Set(
+    pods.flatMap((pod) => {
+      const wasFirst = pod.status?.podIP && !pod.spec.hostNetwork;
+      return hostPortsOf(pod).filter((port) => wasFirst || !held.includes(port));
+    }),
+  );
   const fallbacks = Array.from({ length: FALLBACKS }, (_, i) => firstFallback[scheme] + i);
   return [...new Set([preferred, ...fallbacks])].filter((port) => !reserved.has(port));
 }

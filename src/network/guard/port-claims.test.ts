@@ -42,6 +42,9 @@ test.each([
   [{ ...web, address: "127.0.0.1" }, { ...web, address: "127.0.0.2" }, 0],
   [{ ...web, address: "203.0.113.7" }, { ...web, address: "203.0.113.7" }, 1],
   [{ ...web, address: "203.0.113.7" }, web, 0],
+  [{ ...web, address: "203.0.113.0/24" }, { ...web, address: "203.0.113.7" }, 1],
+  [{ ...web, address: "203.0.113.8/32" }, { ...web, address: "203.0.113.7" }, 0],
+  [{ ...web, address: "203.0.113.0/24" }, web, 0],
 ])("%j and %j have %d conflicts", (first, second, conflicts) => {
   claim("a", "x", first);
   expect(claim("b", "x", second)).toHaveLength(conflicts);

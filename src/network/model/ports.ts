@@ -1,4 +1,5 @@
 // Who owns each port of the machine.
+import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 
 export interface Port {
   protocol: string;
@@ -25,17 +26,27 @@ export interface Listener extends PortClaim {
   others?: "nobody" | "anyone";
   /** Set if a pod or Service may take the port. */
   yields?: true;
-  /** Set for another node's socket, which an external IP would take from this node. */
+  /** Set for another node's socket, which an external IP would take from this node. Its address may be a CIDR. */
   isRemote?: true;
 }
+
+export const INGRESS_CONTROLLER = "the Ingress controller";
 
 /** "30080/tcp" or "192.0.2.1 port 80/tcp". */
 export const describeClaim = ({ protocol, port, address }: PortClaim): string =>
   `${address ? `${address} port ` : ""}${port}/${protocol}`;
 
-/** Whether two claims for the same port conflict. */
-export const overlap = (a: PortClaim, b: PortClaim, isLocal: (ip: string) => boolean): boolean =>
-  a.address === b.address || (!(a.address && b.address) && isLocal(a.address ?? b.address!));
+/** Whether a new claim conflicts with one that holds the same port. */
+export function overlap(
+  { address: held }: PortClaim,
+  { address }: PortClaim,
+  isLocal: (ip: string) => boolean,
+): boolean {
+  if (!held?.includes("/"))
+    return held === address || (!(held && address) && isLocal(held ?? address!));
+  const ip = parseAddress(address ?? "");
+  return ip !== undefined && contains(parseNetwork(held), ip);
+}
 
 /** A listener's claim to an address, which may be a wildcard. */
 export const onAddress = (address: string): Pick<PortClaim, "address"> =>

@@ -1,7 +1,7 @@
 // Supervises the gateway from the main process. The gateway's process and pod exist while the
 // cluster has an Ingress or Gateway.
 
-import { mkdirSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { deepEqual } from "../../../api/equal.ts";
 import { pods, resource } from "../../../client/resources.ts";
@@ -12,8 +12,10 @@ import type { GatewaySettings } from "../../../gateway/settings.ts";
 import type { Component, ComponentStatus } from "../../../platform/component.ts";
 import { readJson, writeAtomic } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
+import { claimIngressPorts } from "../../machine/cluster-listeners.ts";
 import type { HostPorts } from "../../machine/namespaces/host-ports.ts";
 import { isWildcard } from "../../model/bind-address.ts";
+import { heldIngressPorts, ingressServingFile } from "../../model/ingress-ports.ts";
 import type { ClusterSpec } from "../../model/spec.ts";
 import { addonRunDir, addonSettingsFile } from "../../processes/addon-files.ts";
 import { AddonProcess, type AddonProcessOptions } from "../../processes/addon-process.ts";
@@ -33,7 +35,10 @@ export interface OnDemandGatewayOptions extends Omit<AddonProcessOptions, "name"
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;
   settings: GatewaySettings &
-    Omit<GatewayProgramSettings, "api" | "requestedPorts" | "liveSettingsFile" | "podUid">;
+    Omit<
+      GatewayProgramSettings,
+      "api" | "requestedPorts" | "heldPorts" | "liveSettingsFile" | "podUid"
+    >;
   /** Called once, when the process is first needed. */
   credentials(): GatewayProgramSettings["api"];
 }
@@ -125,6 +130,7 @@ export class OnDemandGateway implements Component {
     // A process that could not start would otherwise be restarted beside the new one.
     await this.#endProcess();
     await this.#choosePorts();
+    this.#setServing(true);
     const image = await gatewayPodImage(cluster, settings.runtimeSocket);
     if (!this.#stopped) await this.#startProcess(image);
   }
@@ -132,6 +138,19 @@ export class OnDemandGateway implements Component {
   async #deactivate(): Promise<void> {
     await this.#endProcess();
     removeGatewayPod(this.#options.runDir);
+    this.#setServing(false);
+  }
+
+  get #heldPorts(): number[] {
+    const { cluster, dir } = this.#options;
+    return heldIngressPorts({ path: dir.path, ingressAddress: cluster.ingressAddress });
+  }
+
+  #setServing(isServing: boolean): void {
+    const file = ingressServingFile(this.#options.dir.path);
+    if (isServing) writeAtomic(file, "", 0o644);
+    else rmSync(file, { force: true });
+    claimIngressPorts(this.#options.cluster, this.#heldPorts);
   }
 
   async #endProcess(): Promise<void> {
@@ -171,7 +190,11 @@ export class OnDemandGateway implements Component {
     for (const scheme of ["http", "https"] as const) {
       const preferred = scheme === "http" ? settings.ingressHttpPort : settings.ingressHttpsPort;
       await this.#reservations[scheme].reserveFirstFree(
-        sortByPortPreference(this.#options, scheme, candidatePorts(scheme, preferred, items)),
+        sortByPortPreference(
+          this.#options,
+          scheme,
+          candidatePorts(scheme, preferred, items, this.#heldPorts),
+        ),
         addresses,
         publish(scheme),
       );
@@ -210,6 +233,7 @@ export class OnDemandGateway implements Component {
       ...configured,
       api: this.#api,
       requestedPorts: this.#requestedPorts,
+      heldPorts: this.#heldPorts,
       liveSettingsFile,
       podUid,
       localhostCa: ensureLocalhostCa(dir.file("pki", "localhost"), cluster.id),

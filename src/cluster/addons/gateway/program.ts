@@ -7,7 +7,7 @@ import {
   METRICS_PORT,
 } from "../../../gateway/settings.ts";
 import { PortClaims } from "../../../network/guard/port-claims.ts";
-import { publicListener } from "../../../network/model/ports.ts";
+import { INGRESS_CONTROLLER, publicListener } from "../../../network/model/ports.ts";
 import type { Component } from "../../../platform/component.ts";
 import type { KeyPair } from "../../../platform/crypto/certificate.ts";
 import { readJson } from "../../../platform/files.ts";
@@ -37,6 +37,7 @@ export interface GatewayProgramSettings
   localhostCa?: KeyPair;
   /** The HTTP and HTTPS ports that the user asked for, which may have been in use. */
   requestedPorts: readonly number[];
+  heldPorts: readonly number[];
   /** Has the LiveProgramSettings. */
   liveSettingsFile: string;
 }
@@ -61,12 +62,12 @@ class GatewayProgram extends Gateway {
     const transport = transportOf(api, { stripManagedFields: false });
     const dialer = new PodDialer(options.nodeName, podUid, runtimeSocket);
     const policies = new GatewayPolicies(transport, options.nodeName);
-    // The gateway moves to another port if a pod takes its own.
+    // These open the firewall. Only `heldPorts` are refused to pods.
     const claim = (sockets: readonly { address: string; port: number }[]): void =>
       new PortClaims(clusterId).listen(
         "gateway",
         sockets.map(({ address, port }) =>
-          publicListener("the Ingress controller", { ip: address, protocol: "tcp", port }),
+          publicListener(INGRESS_CONTROLLER, { ip: address, protocol: "tcp", port }),
         ),
       );
     super({
