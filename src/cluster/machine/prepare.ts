@@ -8,7 +8,7 @@ import { openingsOf } from "../../network/model/openings.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { machineFirewallTag, nodeHome } from "../model/node-layout.ts";
+import { machineFirewallTag, nodeHome, proxyTable } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { Progress } from "../processes/progress.ts";
 import { type BridgedNode, desiredBridgeConfig } from "./bridge.ts";
@@ -55,8 +55,12 @@ export async function firewallReconciler(
     const whereOwned = [...unmarked.trusted, ...unmarked.inputs.map(formatInputMatch)];
     return { peers: guard ? [MARKED, ...links.map(sentTo)] : [], whereOwned };
   };
+  let hasOldRules = guard?.settings?.isUpgraded;
   const ensure = async (): Promise<void> => {
     await guard?.ensure();
+    // They would stay ahead of the rules that the user appends.
+    if (hasOldRules) await new Firewall(proxyTable(cluster.id)).removeRules();
+    hasOldRules = false;
     await ensureOtherTables?.();
   };
   const tag = machineFirewallTag(cluster.id);

@@ -65,6 +65,45 @@ describe.skipIf(lacks("root", "nft"))("the guard", () => {
     expect(found).toEqual({ with: 3, without: 0, ofMachine: 3 });
   });
 
+  test("hands over its rules without the fuse, and a later start brings that back", async () => {
+    const found = await observe(`
+      await guard.handOver();
+      found.policies = await sh("ip xfrm policy");
+      found.rules = await sh("nft list chain ip t prerouting");
+      await open().ensure();
+      found.later = await sh("ip xfrm policy");`);
+    expect(found).toEqual({
+      policies: "",
+      rules: expect.stringContaining("goto refused"),
+      later: expect.stringContaining("action block"),
+    });
+  });
+
+  test("has the table for a bridged uplink only while there is one that the kernel takes", async () => {
+    const found = await observe(`
+      const tables = () => sh("nft list tables inet");
+      await sh("ip link add br0 up type bridge; ip addr add 192.0.2.1/24 dev br0; ip route add default via 192.0.2.9");
+      const bridged = await (await import("../watcher.ts")).readNetwork();
+      await guard.ensure(bridged);
+      found.bridged = await tables();
+      await sh("ip link del br0");
+      await guard.ensure();
+      found.without = await tables();
+      await sh("nft flush ruleset");
+      await guard.ensure(bridged);
+      found.rules = await sh("nft list chain ip t prerouting");
+      found.isStale = guard.isStale();
+      await guard.remove();
+      found.removed = await tables();`);
+    expect(found).toEqual({
+      bridged: "table inet t\n",
+      without: "",
+      rules: expect.stringContaining("goto refused"),
+      isStale: false,
+      removed: "",
+    });
+  });
+
   test("adds a Service to 10,000 others with one element and no program", async () => {
     const found = await observe(`
       const nft = new Nft();

@@ -6,6 +6,7 @@ import type { Family } from "../../api/rules/ip.ts";
 import { readJson, readText, writeAtomic } from "../../platform/files.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { countRules } from "../../platform/linux/nft-rules.ts";
+import { logger } from "../../platform/log.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { IpRoute } from "../iproute.ts";
@@ -25,6 +26,7 @@ import { Nft } from "../nft.ts";
 import { cleanup } from "../policy-tables.ts";
 import { readNetwork } from "../watcher.ts";
 import { canHaveFuse, removeFuse, setPolicy } from "./fuse.ts";
+import { HIDING_CHAIN, hairpinTables } from "./hairpin.ts";
 import { LegacyGuard, legacyTransit } from "./iptables.ts";
 import { type RenderedTable, renderTable, tableOf } from "./nftables.ts";
 import { PortClaims } from "./port-claims.ts";
@@ -32,12 +34,20 @@ import { PortClaims } from "./port-claims.ts";
 /** The name of the tables that all clusters of the machine share. */
 export const TRANSIT_TABLE = "kubun-transit";
 
+const OLD_KERNEL =
+  "Failed to add the rules that reset revoked connections, and that route Services back through a bridged uplink; they need Linux 5.11";
+
 export type GuardBackend = "nftables" | "iptables";
 
 interface StoredSettings extends GuardSettings {
   backend: GuardBackend;
   /** Whether the machine stays closed while its nftables are flushed. */
   hasFuse: boolean;
+  /**
+   * Whether it has taken over from kubun 0.10, whose kube-proxy opened the firewall itself. That
+   * version did not write this field.
+   */
+  isUpgraded?: boolean;
 }
 
 export interface GuardOptions {
@@ -56,6 +66,9 @@ const tablesOf = (name: string, models: readonly Model[]): RenderedTable[] =>
       : [renderTable(model.family, TRANSIT_TABLE, transitRules(model), false)]),
   ]);
 
+const scriptOf = (tables: readonly RenderedTable[]): string =>
+  tables.map(({ script }) => script).join("");
+
 /** It starts no program, and does not depend on the size of a table. */
 const hasDrifted = ({ id, counts }: RenderedTable): boolean =>
   Object.entries(counts).some(([chain, n]) => (countRules(id.family, id.name, chain) ?? n) !== n);
@@ -72,8 +85,7 @@ export async function findBackend(families: readonly Family[]): Promise<GuardBac
     network: { links: new Map(), routes: [], rules: [] },
     original: { unforwarded: families, unfiltered: [] },
   });
-  const script = tablesOf("kubun-check", models).map((table) => table.script);
-  if (await new Nft().accepts(script.join(""))) return "nftables";
+  if (await new Nft().accepts(scriptOf(tablesOf("kubun-check", models)))) return "nftables";
   for (const family of families)
     if (!(await new LegacyGuard(family, "kubun-check").isSupported())) return undefined;
   return "iptables";
@@ -110,10 +122,21 @@ export class Guard {
 
   /** Records the settings, and resolves once they are in force. */
   async install(settings: GuardSettings, backend: GuardBackend): Promise<void> {
-    const previous = this.settings?.backend;
+    const { backend: previous, allowedSources = [], revokedSources = [] } = this.settings ?? {};
+    const revoked = new Set([...allowedSources, ...revokedSources]).difference(
+      new Set(settings.allowedSources),
+    );
     const hasFuse = backend === "nftables" && (await canHaveFuse());
     mkdirSync(this.#options.runDir, { recursive: true, mode: 0o711 });
-    writeAtomic(this.#file("settings"), JSON.stringify({ ...settings, backend, hasFuse }), 0o600);
+    const isUpgraded = this.settings?.isUpgraded ?? previous !== undefined;
+    const stored: StoredSettings = {
+      ...settings,
+      revokedSources: [...revoked],
+      backend,
+      hasFuse,
+      isUpgraded,
+    };
+    writeAtomic(this.#file("settings"), JSON.stringify(stored), 0o600);
     // Its rules would mark nothing.
     if (previous === "nftables" && backend !== previous) removeFuse();
     await this.ensure();
@@ -158,6 +181,17 @@ export class Guard {
     if (text !== this.firewallReport) writeAtomic(this.#file("firewall"), text ?? "", 0o600);
   }
 
+  /**
+   * Removes what only a guard of this version maintains, before another version takes over the
+   * running cluster. That version's rules may not mark packets for the fuse. The others stay.
+   */
+  async handOver(): Promise<void> {
+    if (this.settings?.backend !== "nftables") return;
+    removeFuse(this.#options.clusterId);
+    removeFuse();
+    await new Nft().deleteIfPresent({ family: "inet", name: this.name });
+  }
+
   /** Removes the cluster's rules, also without the files. */
   async remove(): Promise<void> {
     await this.#remove("nftables");
@@ -179,13 +213,17 @@ export class Guard {
     const inputs = this.#machineInputs();
     const models = modelsOf({ settings, state, network, ...inputs });
     const hasNftables = settings.backend === "nftables";
-    const tables = hasNftables ? tablesOf(this.name, models) : [];
-    const key = tables.map(({ script }) => script).join("");
+    const wanted = hasNftables
+      ? [...tablesOf(this.name, models), ...hairpinTables(this.name, models)]
+      : [];
+    const key = scriptOf(wanted);
+    let tables = (hasNftables && this.#applied?.tables) || [];
     const hasLostRules = this.#applied?.tables.some(hasDrifted) ?? true;
     if (!hasNftables)
       for (const model of models)
         await new LegacyGuard(model.family, this.name).ensure(model, TRANSIT_TABLE);
-    else if (hasLostRules || key !== this.#applied?.key) await new Nft().apply(key);
+    else if (hasLostRules || key !== this.#applied?.key)
+      tables = await this.#applyTables(wanted, models);
     // The fuse comes second, because it blocks what the rules have not marked.
     const policies = [models.flatMap(machineFuse), models.flatMap(clusterFuse)] as const;
     const fuse = JSON.stringify(policies);
@@ -193,6 +231,29 @@ export class Guard {
       await this.#applyFuse(...policies);
     this.#applied = { models, tables, key, fuse };
     this.#checked = { generation: undefined, inputs: JSON.stringify(inputs) };
+  }
+
+  /** Returns the tables that the kernel has accepted. */
+  async #applyTables(wanted: RenderedTable[], models: readonly Model[]): Promise<RenderedTable[]> {
+    const { name } = this;
+    const nft = new Nft();
+    const tables = await nft.apply(scriptOf(wanted)).then(
+      () => wanted,
+      async (err: unknown) => {
+        // What keeps the machine closed must not depend on what only newer kernels have.
+        const basic = tablesOf(
+          name,
+          models.map((model) => ({ ...model, revoked: [] })),
+        );
+        if (scriptOf(basic) === scriptOf(wanted)) throw err;
+        await nft.apply(scriptOf(basic));
+        logger("firewall").warn(OLD_KERNEL, { err });
+        return basic;
+      },
+    );
+    if (!tables.some(({ id }) => id.family === "inet") && countRules("inet", name, HIDING_CHAIN))
+      await nft.delete({ family: "inet", name });
+    return tables;
   }
 
   async #applyFuse(machine: readonly FusePolicy[], cluster: readonly FusePolicy[]): Promise<void> {
@@ -214,6 +275,7 @@ export class Guard {
     else if (which("nft")) {
       removeFuse(this.#options.clusterId);
       await cleanup(this.name);
+      await new Nft().deleteIfPresent({ family: "inet", name: this.name });
     }
   }
 }

@@ -72,6 +72,8 @@ export class LegacyGuard {
     const targets: Partial<Record<Rule["action"], string>> = {
       pass: "-j RETURN",
       drop: "-j DROP",
+      // The table mangle cannot reject.
+      refuse: "-j DROP",
       judge: `-g ${this.#marksChain}`,
       accept: SET_MARK,
     };

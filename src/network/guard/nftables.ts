@@ -48,9 +48,11 @@ const actions: Record<Rule["action"], string> = {
   defer: `meta mark set meta mark | ${DEFERRED_MARK} accept`,
   release: `meta mark set meta mark & ${~(SEEN_MARK ^ DEFERRED_MARK) >>> 0} accept`,
   judge: "goto marks",
+  refuse: "goto refused",
+  reset: "meta l4proto tcp reject with tcp reset",
 };
 
-const setOf = (elements: readonly string[]): string => `{ ${elements.join(", ")} }`;
+export const setOf = (elements: readonly string[]): string => `{ ${elements.join(", ")} }`;
 const namesOf = (names: readonly string[]): string => setOf(names.map((name) => `"${name}"`));
 
 function ruleTexts(family: Family, rule: Rule): string[] {
@@ -61,6 +63,7 @@ function ruleTexts(family: Family, rule: Rule): string[] {
     rule.mark && marks[rule.mark],
     rule.link && `iifname "${rule.link}"`,
     rule.outLink && `oifname "${rule.outLink}"`,
+    rule.isReset && "tcp flags & rst == rst",
     rule.isSwitched && "meta iif 0",
     // br_netfilter gives a frame for another guest the type "host" too.
     switchedBy &&
@@ -84,6 +87,7 @@ function ruleTexts(family: Family, rule: Rule): string[] {
 /** Conntrack has the priority -200, DNAT -100 and SNAT 100. */
 const hooks: Record<keyof Chains, string | undefined> = {
   raw: "prerouting priority -300",
+  refused: undefined,
   prerouting: "prerouting priority -150",
   translated: "prerouting priority -50",
   seen: "prerouting priority 200",

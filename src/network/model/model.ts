@@ -16,6 +16,8 @@ export interface GuardSettings extends ClusterLinks {
   inside: readonly string[];
   /** The CIDRs that the user allows to reach all of `inside`. */
   allowedSources: readonly string[];
+  /** Those that the user has allowed since the guard was installed, and no longer does. */
+  revokedSources?: readonly string[];
   /** The node's InternalIP. */
   nodeIp: string;
   /** The node's addresses in `inside`, which stay closed when their pod CIDR is exported. */
@@ -82,6 +84,7 @@ export interface Model extends Omit<ClusterLinks, "podCidrs"> {
   nodeAddresses: string[];
   peers: string[];
   allowed: string[];
+  revoked: string[];
   /** The sockets that only the cluster and the sources that it admits may reach. */
   closed: Endpoint[];
   /** The ports that the cluster needs on any address of the machine. */
@@ -132,6 +135,7 @@ function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
     nodeAddresses: cidrs(settings.nodeAddresses.map(asCidr)),
     peers: cidrs(state.allowedSources),
     allowed: cidrs(settings.allowedSources),
+    revoked: cidrs(settings.revokedSources ?? []),
     closed: endpoints([
       ...on(settings.nodeIp, unauthenticated),
       // A Service that names one of them as its external IP must not open it.

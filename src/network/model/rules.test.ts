@@ -9,7 +9,7 @@ const PUBLISHED = ["10.111.255.1 80", "10.244.0.1 6443"];
 const kinds: Record<string, string> = { br: "bridge", docker: "bridge", virbr: "bridge" };
 
 /**
- * Returns "dropped", or whether the packet is "blocked" by the fuse, "accepted" for the machine's
+ * Returns "dropped", "reset", or whether the packet is "blocked" by the fuse, "accepted" for the machine's
  * firewall, or "left" to it.
  * @param text the link, source, destination and port, then words such as "reply", "snat",
  *   "switched", "out=LINK" or "to=IP:PORT" for DNAT
@@ -38,6 +38,7 @@ function send(text: string, changes?: Changes): string {
     !r.exceptLinks?.includes(link) &&
     (!r.switchedBy || (r.switchedBy.name === link && states.has("switched"))) &&
     (!r.isSwitched || states.has("switched")) &&
+    (!r.isReset || states.has("rst")) &&
     (!r.sources || isWithin(r.sources, from)) &&
     (!r.destinations || isWithin(r.destinations, to)) &&
     (r.endpoints?.some((e) => e.ip === to && e.port === port) ?? true) &&
@@ -48,20 +49,22 @@ function send(text: string, changes?: Changes): string {
     for (const { action } of (table[chain] ?? []).values().filter(matches)) {
       if (action === "unmark") mark = 0;
       else if (action === "judge") return isDroppedBy(table, "marks");
+      else if (action === "refuse") return isDroppedBy(table, "refused");
       else {
+        if (action === "reset") states.add("reset");
         if (action === "see") mark |= 0x10;
         if (action === "accept") mark |= 0x50;
         if (action === "defer") mark |= 0x30;
         if (action === "release") mark &= ~0x20;
         if (action === "ignore") states.add("untracked");
-        return action === "drop";
+        return action === "drop" || action === "reset";
       }
     }
     return false;
   };
   const isDropped = (...chains: (keyof Chains)[]): boolean =>
     chains.some((chain) => tables.some((table) => isDroppedBy(table, chain)));
-  if (isDropped("raw", "prerouting")) return "dropped";
+  if (isDropped("raw", "prerouting")) return states.has("reset") ? "reset" : "dropped";
   const [backend, backendPort] = wordOf("to")?.split(":") ?? [];
   if (backend && !states.has("untracked")) {
     [to, port] = [backend, Number(backendPort)];
@@ -87,6 +90,7 @@ const DOCKER = "docker0 172.17.0.2";
 const GUESTS = "virbr0 10.244.9.1";
 const plugin = { hasUnknownLinks: true };
 const isPrivate = { isPrivate: true };
+const revoked = { allowedSources: [], revokedSources: ["203.0.113.0/24"] };
 const router = { wasRouter: true } as const;
 const exported = { state: { exported: ["10.244.0.0/26"] } };
 const flagged = { state: { published: [tcp("192.0.2.1", 10249)] } };
@@ -131,6 +135,13 @@ test.each<[string, string, string, Changes?]>([
   ["to an exporter on the node's IP", `${OFFICE} 10.244.0.1 9100`, "accepted"],
   ["to another port there", `${OFFICE} 10.244.0.1 22`, "left"],
   ["to a VPN", `${OFFICE} 10.9.0.1 22`, "dropped"],
+  ["a revoked source to a pod", `${OFFICE} 10.244.1.2 80`, "dropped", revoked],
+  ["the same, established", `${OFFICE} 10.244.1.2 80 tracked`, "reset", revoked],
+  ["its own reset", `${OFFICE} 10.244.1.2 80 tracked rst`, "accepted", revoked],
+  ["a reset without a connection", `${OFFICE} 10.244.1.2 80 rst`, "dropped", revoked],
+  ["another source's reset", `${LAN} 10.244.1.2 80 tracked rst`, "dropped", revoked],
+  ["a revoked source to metrics", `${OFFICE} 192.0.2.1 10249 tracked`, "reset", revoked],
+  ["to a load balancer", `${OFFICE} 10.111.255.1 80 tracked to=10.244.1.2:80`, "accepted", revoked],
   ["a peer to a pod", `${PEER} 10.244.0.7 80`, "accepted"],
   ["to an endpoint", `${PEER} 192.0.2.1 5432`, "accepted"],
   ["to an exporter", `${PEER} 192.0.2.1 9100`, "accepted"],

@@ -43,6 +43,8 @@ export interface Match {
   /** A load balancer or external IP of a Service, with its port. */
   isPublished?: true;
   ports?: readonly Port[];
+  /** A TCP segment with the flag RST. */
+  isReset?: true;
   /** With IPv6, ICMP includes neighbor discovery. */
   ipProtocol?: "icmp" | "ipip";
 }
@@ -51,14 +53,27 @@ export interface Rule extends Match {
   /**
    * "pass" leaves the packet to the other tables. "ignore" hides it from conntrack, and so from NAT.
    * "see", "accept" and "defer" set the marks, and "release" undoes "defer". "judge" goes on with the
-   * chain `marks`.
+   * chain `marks`, and "refuse" with `refused`. "reset" answers a TCP segment with a reset.
    */
-  action: "pass" | "drop" | "ignore" | "unmark" | "see" | "accept" | "defer" | "release" | "judge";
+  action:
+    | "pass"
+    | "drop"
+    | "reset"
+    | "refuse"
+    | "ignore"
+    | "unmark"
+    | "see"
+    | "accept"
+    | "defer"
+    | "release"
+    | "judge";
 }
 
 export interface Chains {
   /** Before conntrack. */
   raw: Rule[];
+  /** What `prerouting` and `translated` do not admit. */
+  refused: Rule[];
   /** Before DNAT, where a cluster IP can still be told from a node port. */
   prerouting: Rule[];
   /** After DNAT. It closes the node ports and host ports of a private cluster. */
@@ -97,6 +112,9 @@ function fromCluster({ links, hasUnknownLinks, roles }: Model): Match[] {
 
 const switched = ({ roles }: Model): Match[] => roles.bridges.map((switchedBy) => ({ switchedBy }));
 
+export const uplinkBridges = ({ roles }: Model): Bridge[] =>
+  roles.bridges.filter(({ name }) => roles.uplinks.includes(name));
+
 const rawRules = ({ family }: Model): Rule[] => [
   // A packet inherits the mark of the tunnel's packet that carried it.
   ...all("unmark", { mark: "kubun", exceptLinks: ["lo"] }),
@@ -118,12 +136,22 @@ const admissionRules = (model: Model): Rule[] => [
     { sources: model.allowed },
     { endpoints: model.published },
   ),
-  ...all("drop", { endpoints: model.closed }),
+  ...all("refuse", { endpoints: model.closed }),
   ...all("pass", ...(model.isPrivate ? [] : [{ isPublished: true } as const])),
   ...all("pass", { destinations: model.overlapped }),
-  ...all("drop", { destinations: model.exported.length > 0 ? model.nodeAddresses : [] }),
+  ...all("refuse", { destinations: model.exported.length > 0 ? model.nodeAddresses : [] }),
   ...all("pass", { destinations: model.exported }),
-  ...all("drop", { destinations: model.inside }),
+  ...all("refuse", { destinations: model.inside }),
+];
+
+/**
+ * Both ends of a revoked connection get a reset: the server the client's own. Other connections only
+ * stall, because the cause may pass, as while the set of published Services is filled again.
+ */
+const refusalRules = ({ revoked: sources }: Model): Rule[] => [
+  ...all("pass", { state: "tracked", sources, isReset: true }),
+  ...all("reset", { state: "tracked", sources }),
+  { action: "drop" },
 ];
 
 /** Whatever comes this far to `inside` or `closed` has been admitted. */
@@ -172,6 +200,7 @@ export function clusterRules(model: Model): Partial<Chains> {
         all("ignore", { ...match, destinations: inside }, { ...match, sources: inside }),
       ),
     ],
+    refused: refusalRules(model),
     prerouting: admissionRules(model),
     ...(model.isPrivate && { translated: admissionRules(model) }),
     seen: [
@@ -200,9 +229,8 @@ export function clusterRules(model: Model): Partial<Chains> {
  * guest's connection. Docker and libvirt may start later, and find forwarding on.
  */
 export function transitRules(model: Model): Partial<Chains> {
-  const { uplinks, bridges } = model.roles;
   // Only bridges are listed, so that all clusters and their processes agree.
-  const exceptLinks = bridges.map(({ name }) => name).filter((name) => uplinks.includes(name));
+  const exceptLinks = uplinkBridges(model).map(({ name }) => name);
   const fromGuest: Match = { linkKinds: ["bridge"], exceptLinks };
   return {
     raw: rawRules(model),

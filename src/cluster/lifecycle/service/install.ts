@@ -21,6 +21,7 @@ import { readTextFile } from "../../../platform/text-file.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
 import { whyUnwritable } from "../../../platform/writable.ts";
 import { QUORUM_STEP } from "../../control-plane/machines/membership.ts";
+import { newGuard } from "../../machine/guard.ts";
 import { roleOf } from "../../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../model/data-dir.ts";
 import { editFile } from "../../model/edit-file.ts";
@@ -209,8 +210,10 @@ async function rollBack(
   if (root === "") init.reload();
   const running = started.filter(({ before }) => before !== "stopped");
   for (const unit of running) {
+    const cluster = unit.dir?.read();
+    if (cluster) await newGuard(cluster).handOver();
     if (unit.before === "service") await restart(init, unit);
-    else await startWithSavedSpec(roleOf(unit.dir!.read()) === "worker" ? "join" : "up", unit.dir!);
+    else await startWithSavedSpec(roleOf(cluster) === "worker" ? "join" : "up", unit.dir!);
   }
   if (running.some(({ before }) => before === "service"))
     return "The previous installation was restored and is running.";
