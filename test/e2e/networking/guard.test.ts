@@ -127,6 +127,12 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
         }),
       );
       expect(await reach(6443)).toMatchObject({ code: 0 });
+      await host.sh(`kubectl create service externalname db --external-name ${host.address}
+        kubectl create ingress db --rule='db.localhost/*=db:7000'`);
+      await eventually(async () => {
+        await host.run(["curl", "-sm", "20", "http://db.localhost"]);
+        expect(await host.sh("kubectl events --for ingress/db")).toContain("drops port 7000/tcp");
+      });
       await host.sh("iptables -A INPUT -p tcp --dport 7000 -j ACCEPT");
       await expectReached(host, others, others, inPod);
 

@@ -7,6 +7,7 @@ export const ports = {
   nodePort: 30080,
   database: 5432,
   databaseNodePort: 30432,
+  lanNodePort: 30700,
   exporter: 9100,
   other: 7000,
   loopback: 7001,
@@ -121,8 +122,16 @@ const iptablesRules = (program: string, ...rules: string[]): string => `${progra
 ${rules.map((rule) => `-A INPUT ${rule} -j ACCEPT\n`).join("")}COMMIT
 EOF`;
 
+/** The ways in which distributions and their guides end an input chain. */
+const CLOSING_RULES = [
+  "reject",
+  "pkttype host limit rate 1000/second burst 1000 packets reject; counter drop",
+  "meta l4proto udp reject; meta l4proto tcp reject with tcp reset; reject",
+];
+
 /** The manual says to open the API server's port for machines that join. */
-export function loadFirewall({ firewall, hasIdleNat, hasWorker }: Machine): string {
+export function loadFirewall({ seed, firewall, hasIdleNat, hasWorker }: Machine): string {
+  const closing = CLOSING_RULES[seed % CLOSING_RULES.length];
   const scripts = {
     none: ":",
     iptables: [
@@ -131,7 +140,7 @@ export function loadFirewall({ firewall, hasIdleNat, hasWorker }: Machine): stri
     ].join("\n"),
     nftables: `nft 'table inet filter {
   chain input { type filter hook input priority filter; iif lo accept; ct state established,related accept
-    meta l4proto ipv6-icmp accept; ${hasWorker ? "ip saddr 198.19.0.12 tcp dport 6443 accept; " : ""}reject; }
+    meta l4proto ipv6-icmp accept; ${hasWorker ? "ip saddr 198.19.0.12 tcp dport 6443 accept; " : ""}${closing}; }
   chain forward { type filter hook forward priority filter; policy drop; ct state established,related accept; }
 }'`,
   };
@@ -253,6 +262,17 @@ const service = (name: string, spec: object): object => ({
   spec,
 });
 
+const slice = (name: string, address: string, port: number): object => ({
+  apiVersion: "discovery.k8s.io/v1",
+  kind: "EndpointSlice",
+  metadata: { name, labels: { "kubernetes.io/service-name": name } },
+  addressType: "IPv4",
+  endpoints: [{ addresses: [address] }],
+  ports: [{ name: "", port }],
+});
+
+export const INGRESS_THIEF = pod("ingress-thief", "one", [{ containerPort: 81, hostPort: 80 }]);
+
 /** @param address the machine's */
 export function objectsOf(machine: Machine, address: string): object[] {
   const { isDualStack, nodes, hasWorker, network } = machine;
@@ -275,14 +295,13 @@ export function objectsOf(machine: Machine, address: string): object[] {
       clusterIP: addresses.database[0],
       ports: [{ port: ports.database, nodePort: ports.databaseNodePort }],
     }),
-    {
-      apiVersion: "discovery.k8s.io/v1",
-      kind: "EndpointSlice",
-      metadata: { name: "database", labels: { "kubernetes.io/service-name": "database" } },
-      addressType: "IPv4",
-      endpoints: [{ addresses: [address] }],
-      ports: [{ name: "", port: ports.database }],
-    },
+    slice("database", address, ports.database),
+    service("lan", {
+      type: "NodePort",
+      ipFamilyPolicy: "SingleStack",
+      ports: [{ port: ports.other, nodePort: ports.lanNodePort }],
+    }),
+    slice("lan", addresses.gateway[0], ports.other),
     hasWorker && pod("far", "two", []),
     hasWorker && pod("exporter", "two", [{ containerPort: ports.exporter }], true),
     machine.ingress !== "none" && {
@@ -294,5 +313,8 @@ export function objectsOf(machine: Machine, address: string): object[] {
     machine.hasPortThieves && pod("thief", "one", [{ containerPort: 81, hostPort: 6443 }]),
     machine.hasPortThieves &&
       service("thief", { externalIPs: [addresses.node[0]], ports: [{ port: 10250 }] }),
+    machine.hasPortThieves &&
+      hasWorker &&
+      service("far-thief", { externalIPs: ["198.19.0.12"], ports: [{ port: 10249 }] }),
   ].filter((object) => typeof object === "object");
 }

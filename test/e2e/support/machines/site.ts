@@ -195,6 +195,7 @@ class Site {
       { name: "cluster DNS", kind: "inside", ips: ["10.96.0.10"], port: 53 },
       { name: "endpoint's Service", kind: "inside", ips: addresses.database, port: ports.database },
       { name: "endpoint's node port", kind: "published", ips: [v4], port: ports.databaseNodePort },
+      { name: "LAN endpoint's node port", kind: "published", ips: [v4], port: ports.lanNodePort },
       ...[6443, 9153, 10249, 10250, 10259].map(
         (port): Target => ({ name: `node's ${port}`, kind: "component", ips: node, port }),
       ),
@@ -311,17 +312,25 @@ class Site {
     const pod = this.#sources.find(({ name }) => name === "pod")!;
     const [ip = ""] = this.#targets.find(({ name }) => name === "pod")!.ips;
     const attempt = { netns: office.netns, from: office.from[0], ip, port: 82 };
-    const carriesData = await this.#sockets.hold(attempt, pod.netns);
+    const { carriesData, hasEnded } = await this.#sockets.hold(attempt, pod.netns);
     const connection = "office → pod, established";
     if (!(await carriesData())) this.#report("wrongly closed", connection);
     this.#allowsSource = false;
     await this.#watch(this.#one.sh(scripts.upCommand(this.#machine, false)));
     office.kind = "other";
     if (await carriesData()) this.#report("wrongly open", connection);
+    if (!(await hasEnded())) this.#report("wrongly open", `${connection}, without a reset`);
   }
 
   async #checkThieves(): Promise<void> {
+    const { hasWorker, ingress } = this.#machine;
     const owners = [/6443\/tcp is in use by .*API server/, /10250\/tcp is in use by .*kubelet/];
+    if (hasWorker) owners.push(/198.19.0.12 port 10249\/tcp is in use by .*kube-proxy/);
+    if (ingress === "published") {
+      // A pod that comes before the Ingress keeps the port.
+      await this.#one.sh("kubectl create -f -", { stdin: JSON.stringify(scripts.INGRESS_THIEF) });
+      owners.push(/ 80\/tcp is in use by .*Ingress controller/);
+    }
     const deadline = performance.now() + PATIENCE;
     // An isolated node has another address than the Service asks for.
     let missing = this.#machine.network === "isolated" ? owners.slice(0, 1) : owners;

@@ -60,6 +60,13 @@ function isConnected(fd: number): boolean {
   return request[1]! >>> 16 === POLLOUT && error[0] === 0;
 }
 
+export interface HeldConnection {
+  /** From the client to the server. */
+  carriesData(): Promise<boolean>;
+  /** Whether both ends get an error once they have sent something. */
+  hasEnded(): Promise<boolean>;
+}
+
 export class Sockets implements Disposable {
   readonly #listeners: number[] = [];
   readonly #held: number[] = [];
@@ -82,18 +89,25 @@ export class Sockets implements Disposable {
     return results;
   }
 
-  /** Opens a connection to a new listener. Returns a function that says if it still carries data. */
-  async hold(attempt: Attempt, serverNetns: string): Promise<() => Promise<boolean>> {
+  /** Opens a connection to a new listener. */
+  async hold(attempt: Attempt, serverNetns: string): Promise<HeldConnection> {
     const listener = this.#listen(serverNetns, "::", attempt.port);
     const client = inNamespace("net", attempt.netns, () => startConnecting(attempt));
     await Bun.sleep(ANSWER_TIME);
     const server = accept(listener);
     this.#held.push(listener, client, server);
-    return async () => {
-      const byte = new Uint8Array(1);
-      libc().send(client, ptr(byte), 1, MSG_NOSIGNAL);
+    const byte = new Uint8Array(1);
+    const send = async (fd: number): Promise<boolean> => {
+      const isSent = libc().send(fd, ptr(byte), 1, MSG_NOSIGNAL) === 1;
       await Bun.sleep(ANSWER_TIME);
-      return libc().recv(server, ptr(byte), 1, 0) === 1;
+      return isSent;
+    };
+    return {
+      carriesData: async () => (await send(client)) && libc().recv(server, ptr(byte), 1, 0) === 1,
+      async hasEnded() {
+        await send(server);
+        return !(await send(client)) && !(await send(server));
+      },
     };
   }
 
