@@ -4,6 +4,7 @@ import { deepEqual } from "../api/equal.ts";
 import type {
   CustomResourceColumnDefinition,
   CustomResourceDefinition,
+  CustomResourceDefinitionVersion,
   CustomResourceSubresourceScale,
   JSONSchemaProps,
 } from "../api/gen/apiextensions/v1.ts";
@@ -188,6 +189,21 @@ function rootSchema(
   return { type: "object", required: ["spec"], properties: { spec, status } };
 }
 
+/**
+ * In each version of a CRD that has several. See operator/stand-in.ts.
+ * @internal
+ */
+export const ORIGINAL_FIELD = "unconverted";
+
+function withOriginalField(
+  version: CustomResourceDefinitionVersion,
+): CustomResourceDefinitionVersion {
+  const root = version.schema!.openAPIV3Schema!;
+  const description = "Set by the operator if the object cannot be converted to this version.";
+  const properties = { ...root.properties, [ORIGINAL_FIELD]: { type: "string", description } };
+  return { ...version, schema: { openAPIV3Schema: { ...root, properties } } };
+}
+
 /** Adds the versions of `previous` to a CRD, and returns them. */
 function addPrevious(
   { spec }: CustomResourceDefinition,
@@ -223,6 +239,7 @@ function addPrevious(
       served: served && version.served,
       storage: storage && version.storage,
     });
+  spec.versions = spec.versions.map(withOriginalField);
   // Without a webhook, the API server would only change the apiVersion, and drop fields.
   const service = { namespace: "default", name: "install-this-crd-with-manifests-of" };
   const webhook = { conversionReviewVersions: ["v1"], clientConfig: { service } };

@@ -1,5 +1,6 @@
-// The laws of conversion, for generated schemas, conversions, objects and edits. The API server is
-// the only judge: the test knows nothing about how an operator keeps what a version cannot express.
+// The laws of conversion, for generated schemas, conversions, objects, edits, moves of the storage
+// version and deletions. The API server is the only judge: the test knows nothing about how an
+// operator keeps what a version cannot express.
 // `KUBUN_SEED=N KUBUN_CASES=1` repeats case N.
 //
 // @integration
@@ -7,6 +8,7 @@ import { expect, test } from "bun:test";
 import { deepEqual, isComposite, isObject } from "../api/equal.ts";
 import { setLogWriter } from "../platform/log.ts";
 import { seed, seeded } from "../testing/seed.ts";
+import { eventually } from "../testing/until.ts";
 import { Cluster, type Collection, customResource, manifestsOf, operate } from "./mod.ts";
 import {
   type Change,
@@ -16,10 +18,13 @@ import {
   type Value,
 } from "./testing/evolved-schemas.ts";
 
-const CASES = Number(process.env.KUBUN_CASES ?? 12);
+const CASES = Number(process.env.KUBUN_CASES ?? 8);
 const OBJECTS = 4;
 const EDITS = 5;
 const sides: readonly Side[] = [0, 1];
+/** Other controllers' finalizers. Removing the last one would store nothing. */
+const FINALIZERS = ["example.com/first", "example.com/second"];
+const CRD = "apiextensions.k8s.io/v1/CustomResourceDefinition";
 
 type Path = string[];
 
@@ -75,6 +80,17 @@ function lostTokens(before: Value, after: Value, seen: Value, removed: Value): s
   });
 }
 
+const withoutFields = (value: Value, others: Value): Value =>
+  Object.fromEntries(
+    Object.entries(value).flatMap(([key, member]) => {
+      if (others[key] === undefined) return [[key, member]];
+      return isObject(member) ? [[key, withoutFields(member, others[key])]] : [];
+    }),
+  );
+
+const isStandIn = (view: Value): boolean =>
+  Boolean(view?.metadata.labels?.["operator.kubun.dev/conversion"]);
+
 const standard = (schema: Record<string, unknown>) => ({
   "~standard": { jsonSchema: { input: () => schema, output: () => schema } },
 });
@@ -87,12 +103,17 @@ class Case {
   readonly #evolution: Evolution;
   readonly #change: Change;
   readonly #versions: Collection<Value>[];
+  /** The newest version, with each side as the storage version. */
+  readonly #storedAs: Collection<Value>[];
   /** Kinds of one version, with the same schemas. */
   readonly #judges: Collection<Value>[];
   readonly #reconciled = new Set<string>();
+  /** The spec that `finalize` got, by name. */
+  readonly #finalized = new Map<string, Value>();
   /** The objects that are large, or have a value that one version refuses. */
   readonly #unusual = new Set<string>();
   readonly #names: string[] = [];
+  #stop = async (): Promise<void> => {};
 
   constructor(cluster: Cluster, number: number) {
     this.#cluster = cluster;
@@ -115,27 +136,19 @@ class Case {
       of,
       up: ({ spec }: Value) => ({ spec: up(spec) }),
       down: ({ spec }: Value) => ({ spec: down(spec) }),
-      storage: this.#evolution.below(2) === 0,
     };
-    this.#versions = [of, define("Thing", 1, { previous })];
+    this.#storedAs = sides.map((side) =>
+      define("Thing", 1, { previous: { ...previous, storage: side === 0 } }),
+    );
+    this.#versions = [of, this.#evolution.pick(this.#storedAs)];
     this.#judges = sides.map((side) => define(`Judge${side}`, side));
   }
 
   async run(): Promise<void> {
     const cluster = this.#cluster;
     await cluster.apply([this.#versions[0], ...this.#judges].map((each: Value) => each.crd));
-    await this.#create("earlier", 0);
-    const operator = {
-      of: this.#versions[1]!,
-      reconcile: async ({ metadata }: Value) => void this.#reconciled.add(metadata.name),
-    };
-    const identity = { name: `case${this.#number}`, image: "things:1" };
-    const end = new AbortController();
-    const running = operate(
-      await cluster.install(manifestsOf(operator, identity)),
-      operator,
-      end.signal,
-    ).catch((error) => this.#violate("the operator keeps running", error.message));
+    await this.#create("earlier", 0, 2);
+    await this.#deploy(this.#versions[1]!);
     await this.#checkIsolation();
     for (let i = 0; i < OBJECTS; i++) await this.#create(`o${i}`, this.#evolution.pick(sides));
     for (const name of this.#names) {
@@ -146,8 +159,30 @@ class Case {
     }
     await this.#checkApply(this.#evolution.pick(sides));
     await this.#checkIsolation();
-    end.abort();
-    await running;
+    for (const side of sides) await this.#checkWithdrawal(side);
+    await this.#checkDeletions();
+    await this.#stop();
+  }
+
+  /** @param lags whether the old pod runs for a while with the new CRD, as in a slow rollout */
+  async #deploy(of: Collection<Value>, more?: object, lags = false): Promise<void> {
+    const cluster = this.#cluster;
+    const reconcile = async ({ metadata }: Value) => void this.#reconciled.add(metadata.name);
+    const operator = { of, reconcile, ...more };
+    const manifests = manifestsOf(operator, { name: `case${this.#number}`, image: "things:1" });
+    if (lags) {
+      await cluster.apply(manifests.items.filter(({ kind }) => CRD.endsWith(`/${kind}`)));
+      await cluster.clock.advance(1000);
+    }
+    await this.#stop();
+    const end = new AbortController();
+    const running = operate(await cluster.install(manifests), operator, end.signal).catch((error) =>
+      this.#violate("the operator keeps running", error.message),
+    );
+    this.#stop = () => {
+      end.abort();
+      return running;
+    };
   }
 
   #violate(law: string, detail: string): void {
@@ -178,15 +213,22 @@ class Case {
     return !error;
   }
 
-  async #create(name: string, side: Side): Promise<void> {
+  /** Whether other controllers have finalizers on it. */
+  #isHeld(name: string): boolean {
+    return name === "d0" || this.#unusual.has(name);
+  }
+
+  /** @param rarity one in so many objects is large, and one has a value that a version refuses */
+  async #create(name: string, side: Side, rarity = 8): Promise<void> {
     const evolution = this.#evolution;
-    evolution.inflates = evolution.below(name === "earlier" ? 2 : 8) === 0;
-    evolution.spoils = evolution.below(name === "earlier" ? 2 : 8) === 0;
+    evolution.inflates = evolution.below(rarity) === 0;
+    evolution.spoils = evolution.below(rarity) === 0;
     const spec = this.#change.generate(side);
     Object.assign(evolution, { inflates: false, spoils: false });
     const json = JSON.stringify(spec);
     if (json.length > 20_000 || json.includes("---")) this.#unusual.add(name);
-    const request = this.#in(side).create({ metadata: { name }, spec });
+    const finalizers = this.#isHeld(name) ? FINALIZERS : [];
+    const request = this.#in(side).create({ metadata: { name, finalizers }, spec });
     if (await this.#write(request, this.#unusual.has(name))) this.#names.push(name);
   }
 
@@ -333,6 +375,92 @@ class Case {
           `${brief(spec)} gave ${brief(stored)}`,
         );
     }
+  }
+
+  /** A manager stops applying its fields, after another has added its own in the other version. */
+  async #checkWithdrawal(side: Side): Promise<void> {
+    const other: Side = side ? 0 : 1;
+    const name = `withdrawn${side}`;
+    const apply = (spec: Value) =>
+      this.#cluster.client.named("ann").apply(this.#versions[side]!, { metadata: { name }, spec });
+    const spec = this.#change.generate(side);
+    await apply(spec);
+    const added = withoutFields(
+      this.#change.generate(other),
+      (await this.#in(other).get(name)).spec,
+    );
+    await this.#write(this.#in(other).patch(name, "merge", { spec: added }), true);
+    const error = await apply(Object.fromEntries(Object.entries(spec).slice(0, 1))).then(
+      () => "",
+      String,
+    );
+    if (error.includes('"null"')) this.#violate("no error is about a null that nobody sent", error);
+  }
+
+  /** Resolves with whether the cluster and the operator have brought it about. */
+  #reaches(law: string, condition: () => Promise<void>): Promise<boolean> {
+    return eventually(condition).then(
+      () => true,
+      (error) => {
+        this.#violate(law, error.message);
+        return false;
+      },
+    );
+  }
+
+  async #checkDeletions(): Promise<void> {
+    const cluster = this.#cluster;
+    const evolution = this.#evolution;
+    const finalize = async ({ metadata, spec }: Value) =>
+      void this.#finalized.set(metadata.name, spec);
+    await this.#deploy(this.#storedAs[1]!, { finalize });
+    for (const name of ["d0", "d1", "d2"]) await this.#create(name, 1, 2);
+    const before = new Map<string, Value[]>();
+    for (const name of this.#names.filter((each) => this.#isHeld(each))) {
+      await eventually(async () => {
+        const [, view] = before.set(name, await this.#views(name)).get(name)!;
+        if (!isStandIn(view)) expect(view.metadata.finalizers).not.toEqual(FINALIZERS);
+      });
+    }
+    const checkKept = async (name: string, law: string): Promise<void> => {
+      const views = await this.#views(name);
+      for (const [side, view] of before.get(name)!.entries())
+        if (!isStandIn(view) && !deepEqual(view?.spec, views[side]?.spec))
+          this.#violate(law, `${name}: ${brief(view?.spec)} became ${brief(views[side]?.spec)}`);
+    };
+
+    await this.#deploy(evolution.pick(this.#storedAs), { finalize }, evolution.below(2) === 0);
+    for (const name of before.keys()) {
+      await checkKept(name, "moving the storage loses nothing");
+      // The others go with their CRD, for which no admission webhook is called.
+      if (evolution.below(3) === 0) continue;
+      const propagationPolicy = evolution.pick(["Background", "Foreground"] as const);
+      await this.#write(this.#in(evolution.pick(sides)).delete(name, { propagationPolicy }), false);
+    }
+    const crd = `things.${this.#versions[0]!.group}`;
+    await cluster.in(CRD).delete(crd);
+
+    for (const [name, [, view]] of before) {
+      const isFinalized = await this.#reaches("a deletion finishes", async () => {
+        const { finalizers, deletionTimestamp } = (await this.#in(1).get(name)).metadata;
+        expect([finalizers, typeof deletionTimestamp]).toEqual([FINALIZERS, "string"]);
+      });
+      if (!isFinalized) return;
+      const spec = this.#finalized.get(name);
+      if (!isStandIn(view) && !deepEqual(spec, view.spec))
+        this.#violate("finalize gets the whole object", `${brief(spec)} for ${brief(view.spec)}`);
+      for (const i of FINALIZERS.keys()) {
+        await checkKept(name, "a deletion loses nothing while finalizers remain");
+        const metadata = { finalizers: FINALIZERS.slice(i + 1) };
+        await this.#write(
+          this.#in(evolution.pick(sides)).patch(name, "merge", { metadata }),
+          false,
+        );
+      }
+    }
+    await this.#reaches("a deletion finishes", () =>
+      expect(cluster.in(CRD).get(crd)).rejects.toThrow("not found"),
+    );
   }
 }
 

@@ -17,6 +17,7 @@ import { editable } from "../results.ts";
 import { convertedTo } from "./conversion.ts";
 import type { AdmissionTools, Operator } from "./definition.ts";
 import { type Hook, standInOf } from "./layout.ts";
+import { withEmptied } from "./partial-objects.ts";
 import { missingPermissionOf } from "./permissions.ts";
 import { isBookkeeping, lossProblemOf } from "./protection.ts";
 import { removalProblemOf } from "./removal.ts";
@@ -33,6 +34,13 @@ function patchBetween(before: unknown, after: unknown, path = ""): object[] {
     const escaped = name.replaceAll("~", "~0").replaceAll("/", "~1");
     return patchBetween(before[name], after[name], `${path}/${escaped}`);
   });
+}
+
+function changeTo(object: KubeObject, edited: unknown): Verdict {
+  const patch = patchBetween(object, edited);
+  if (patch.length === 0) return { allowed: true };
+  const encoded = Buffer.from(stringifyJson(patch)).toString("base64");
+  return { allowed: true, patchType: "JSONPatch", patch: encoded };
 }
 
 const verdictFor = (problem: string | undefined): Verdict =>
@@ -61,10 +69,7 @@ async function defaulted(
   const result: unknown = await operator.default!(edited, tools);
   if (isObject(result) && "metadata" in result && !Object.is(result, edited))
     throw new TypeError("it must change its argument, and not return a copy");
-  const patch = patchBetween(object, edited);
-  if (patch.length === 0) return { allowed: true };
-  const encoded = Buffer.from(stringifyJson(patch)).toString("base64");
-  return { allowed: true, patchType: "JSONPatch", patch: encoded };
+  return changeTo(object, edited);
 }
 
 async function verdictOf(
@@ -78,6 +83,10 @@ async function verdictOf(
   if (hook === "remove") return verdictFor(await removalProblemOf(client, of));
   const write = await writeOf(client, of, request);
   if (hook === "protect") return verdictFor(lossProblemOf(of, write));
+  if (hook === "refill") {
+    const { schema } = versionsOf(of).find(({ name }) => name === request.resource.version)!;
+    return changeTo(write.object, withEmptied(write.object, schema));
+  }
   // The hook "protect" refuses a stand-in, and knows why.
   if (isBookkeeping(write) || (versionsOf(of).length > 1 && standInOf(write.object)))
     return { allowed: true };

@@ -277,6 +277,13 @@ test("an annotation sets neither a prototype nor a status", () => {
 
 const large = objectOf(V1, { port: 1, layout: "x".repeat(300_000) });
 const unfit = objectOf(V1, { port: 70_000 });
+const huge = objectOf(V2, { env: { a: "x".repeat(300_000) } });
+const deletionTimestamp = "2030-01-01T00:00:00Z";
+
+const withMetadata = (object: Any, change: object): Any => ({
+  ...object,
+  metadata: { ...object.metadata, ...change },
+});
 
 async function review(objects: object[], desiredAPIVersion: string): Promise<Any> {
   const failures: string[] = [];
@@ -285,12 +292,12 @@ async function review(objects: object[], desiredAPIVersion: string): Promise<Any
   return { ...response, failures };
 }
 
-test("objects that cannot be converted get stand-ins, which do not convert back", async () => {
+test("objects that cannot be converted get stand-ins, which cannot be written", async () => {
   const { convertedObjects, failures } = await review(
     [large, unfit, objectOf(V1, { port: 2 })],
     V2,
   );
-  expect(convertedObjects).toEqual([
+  expect(convertedObjects.map(({ unconverted: _, ...rest }: Any) => rest)).toEqual([
     objectOf(V2, { listeners: [{ port: 1 }] }, { labels: { [LABEL]: "ReadOnly" } }),
     objectOf(V2, {}, { labels: { [LABEL]: "Failed" } }),
     objectOf(V2, { listeners: [{ port: 2 }] }),
@@ -300,19 +307,38 @@ test("objects that cannot be converted get stand-ins, which do not convert back"
     expect.stringContaining("65535"),
   ]);
   const [standIn] = convertedObjects;
-  expect((await review([standIn], V1)).result.status).toBe("Failure");
-  expect(lossProblemOf(sites, { object: standIn, old: standIn })).toContain("cannot be converted");
-
-  const deleted = {
-    ...standIn,
-    metadata: { ...standIn.metadata, deletionTimestamp: "2030-01-01T00:00:00Z" },
-  };
-  expect((await review([deleted], V1)).result.status).toBe("Success");
+  for (const object of [standIn, withMetadata(standIn, { labels: {} })])
+    expect(lossProblemOf(sites, { object, old: standIn })).toContain("cannot be converted");
+  const deleted = withMetadata(standIn, { deletionTimestamp });
   expect(lossProblemOf(sites, { object: deleted, old: deleted })).toBeUndefined();
 });
 
+test.each([
+  ["ReadOnly", large],
+  ["Failed", unfit],
+])("a %s stand-in converts back to its original, but not within an apply", async (_, object) => {
+  const stored = withMetadata(object, { resourceVersion: "1", labels: { a: "b" } });
+  const [standIn] = (await review([stored], V2)).convertedObjects;
+  for (const change of [{ deletionTimestamp }, { resourceVersion: "2" }])
+    expect((await review([withMetadata(standIn, change)], V1)).convertedObjects).toEqual([
+      withMetadata(stored, change),
+    ]);
+  for (const refused of [standIn, { ...standIn, unconverted: undefined }])
+    expect((await review([refused], V1)).result.message).toContain("cannot be converted");
+});
+
+test("a deleted object that does not fit the storage version can still get a status", () => {
+  const problemOf = (env: object, metadata: object) => {
+    const old = objectOf(V2, { env }, metadata);
+    const object = { ...objectOf(V2, { env: huge.spec.env }, metadata), status: { url: "a" } };
+    return lossProblemOf(sitesStoredAs("v1"), { object, old });
+  };
+  expect(problemOf(huge.spec.env, { deletionTimestamp })).toBeUndefined();
+  expect(problemOf(huge.spec.env, {})).toContain("the limit is");
+  expect(problemOf({}, { deletionTimestamp })).toContain("the limit is");
+});
+
 test("a write must convert to the storage version and to the newest", () => {
-  const huge = objectOf(V2, { env: { a: "x".repeat(300_000) } });
   const problemsIn = (version: string, old?: Any) =>
     [large, unfit, huge].map((object) =>
       Boolean(lossProblemOf(sitesStoredAs(version), { object, old: old && object })),
@@ -394,15 +420,4 @@ test("the hidden entries of a map stay if a client leaves out the map that it se
   const env = { S: { secret: "s" } };
   for (const before of [env, { ...env, A: { value: "a" } }])
     expect(afterEdit(of, { port: 1, env: before }, { port: 2 })).toEqual({ port: 2, env });
-});
-
-test("a deletion does not store an object without the fields that the storage version cannot keep", async () => {
-  const deletionTimestamp = "2027-01-01T00:00:00Z";
-  const objects = [objectOf(V2, { env: { large: "x".repeat(300_000) } }, { deletionTimestamp })];
-  const statusWith = async (storage: string): Promise<string> => {
-    const webhook: Any = conversionWebhook(sitesStoredAs(storage), () => {});
-    const { response } = await webhook({ request: { uid: "u", desiredAPIVersion: V1, objects } });
-    return response.result.status;
-  };
-  expect([await statusWith("v1"), await statusWith("v2")]).toEqual(["Failure", "Success"]);
 });

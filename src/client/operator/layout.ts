@@ -35,8 +35,11 @@ export const standInProblemOf = (object: KubeObject): string =>
   `${keyOf(object)} cannot be converted to this version, as its label ${STAND_IN_LABEL} says: see its ConversionFailed Event, and patch it in the version that it was written in`;
 
 export type Identity = Pick<Installation, "name" | "namespace">;
-/** "protect" refuses the writes that a conversion would damage, and "remove" delays a deletion. */
-export type Hook = "convert" | "protect" | "default" | "validate" | "remove";
+/**
+ * "protect" refuses the writes that a conversion would damage, "refill" replaces the nulls that
+ * server-side apply leaves where only hidden fields remain, and "remove" delays a deletion.
+ */
+export type Hook = "convert" | "protect" | "refill" | "default" | "validate" | "remove";
 
 /** The name of the Service, and of the Secret with its certificate. */
 export const serviceNameOf = ({ name }: Identity): string => `${name}-webhooks`;
@@ -55,6 +58,7 @@ export function hooksOf(operator: Operator<KubeObject>): Hook[] {
   const needs: Record<Hook, boolean> = {
     convert: length > 1,
     protect: length > 1,
+    refill: length > 1,
     default: typeof operator.default === "function",
     validate: typeof operator.validate === "function",
     remove: length > 1 || (length > 0 && Boolean(operator.finalize)),

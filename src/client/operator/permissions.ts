@@ -60,16 +60,10 @@ function permissionsOfWebhooks(
       names: [serviceNameOf(identity)],
       namespace: identity.namespace,
     },
-    hooks.includes("default") && {
-      of: builtin(kindOfHook.default),
-      verbs,
-      names,
-    },
-    hooks.some((hook) => kindOfHook[hook] === kindOfHook.validate) && {
-      of: builtin(kindOfHook.validate),
-      verbs,
-      names,
-    },
+    ...[kindOfHook.default, kindOfHook.validate].map(
+      (kind) =>
+        hooks.some((hook) => kindOfHook[hook] === kind) && { of: builtin(kind), verbs, names },
+    ),
     isVersioned && { ...crd, verbs },
     // The kind's versions are protected in every namespace, and a Scale lacks the object.
     isVersioned && isScalable(operator.of) && { of: operator.of, verbs: ["get"] },

@@ -58,8 +58,10 @@ function statusProblemOf({ object, old }: Write, version: Version): string | und
 export function lossProblemOf(of: Collection, write: Write): string | undefined {
   const { object, old } = write;
   const isBookkept = isBookkeeping(write);
-  if (isBookkept && object.metadata.deletionTimestamp) return undefined;
-  if (standInOf(object)) return standInProblemOf(object);
+  const isDeleted = Boolean(old?.metadata.deletionTimestamp);
+  if (isBookkept && isDeleted) return undefined;
+  // A write can also remove the label.
+  if (standInOf(object) || (old && standInOf(old))) return standInProblemOf(object);
   const storage = storageVersionOf(of as CustomResource<KubeObject>);
   const keys = Object.keys(object.metadata.annotations ?? {});
   for (const version of versionsOf(of)) {
@@ -67,7 +69,9 @@ export function lossProblemOf(of: Collection, write: Write): string | undefined 
     const isNeeded = version.name === storage || (version.name === of.version && !isBookkept);
     if (!isNeeded && !keys.some((key) => isKeyOf(key, version))) continue;
     const failure = failureOf(of, object, version);
-    if (failure && (isNeeded || !old || !failureOf(of, old, version))) return failure;
+    // `finalize` may have to write an object that did not fit before.
+    const mayStayUnfit = old && (isDeleted || !isNeeded);
+    if (failure && !(mayStayUnfit && failureOf(of, old, version))) return failure;
     const problem = statusProblemOf(write, version);
     if (problem) return problem;
   }

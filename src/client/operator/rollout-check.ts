@@ -13,7 +13,7 @@ import { builtin, type Collection } from "../resources.ts";
 import { type Caller, kindOfHook, ownConfigsOf } from "./callers.ts";
 import { convertedTo } from "./conversion.ts";
 import type { Operator } from "./definition.ts";
-import { clusterNameOf, hooksOf, pathOf } from "./layout.ts";
+import { clusterNameOf, hooksOf, pathOf, standInOf } from "./layout.ts";
 
 const RETRY_PERIOD = 2000;
 /** Milliseconds after which a page of objects counts as unreadable. */
@@ -134,7 +134,8 @@ export class RolloutCheck implements Disposable {
         );
         for (const item of page?.items ?? []) {
           const object = { ...item, apiVersion: `${of.group}/${version}` };
-          convertedTo(of, object, `${of.group}/${of.version}`);
+          // Its original is in another of these lists.
+          if (!standInOf(object)) convertedTo(of, object, `${of.group}/${of.version}`);
         }
         next = page?.metadata.continue;
       } while (next);

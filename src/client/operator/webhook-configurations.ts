@@ -54,7 +54,10 @@ const isSentBy = (controller: string): string =>
 const isOwnedBy = (kind: string, name: string): string =>
   `has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == '${kind}' && o.name == ${name})`;
 
-const labelOf = (key: string): string => `object.metadata.?labels[?'${key}'].orValue('')`;
+const labelOf = (key: string, object = "object"): string =>
+  `${object}.metadata.?labels[?'${key}'].orValue('')`;
+
+const HAS_KEPT_FIELDS = `object.metadata.?annotations.orValue({}).exists(key, key.startsWith('${KEY_PREFIX}'))`;
 
 /** CEL for the objects that others make, and without which the operator's pod cannot be called. */
 function dependentsOf(installed: Installed): Record<string, string | undefined> {
@@ -128,7 +131,8 @@ function conditionsOfProtect(of: CustomResource<KubeObject>): MatchCondition[] {
     `request.resource.version != '${of.version}'`,
     "request.?subResource.orValue('') == 'scale'",
     `${labelOf(STAND_IN_LABEL)} != ''`,
-    `object.metadata.?annotations.orValue({}).exists(key, key.startsWith('${KEY_PREFIX}'))`,
+    `(oldObject != null && ${labelOf(STAND_IN_LABEL, "oldObject")} != '')`,
+    HAS_KEPT_FIELDS,
   ].join(" || ");
   return [{ name: "involves-conversion", expression }];
 }
@@ -162,6 +166,13 @@ function matchOf(
       // Without a running operator, there is nothing to wait for.
       failurePolicy: "Ignore",
       timeoutSeconds: REMOVAL_TIMEOUT_SECONDS,
+    };
+  if (hook === "refill")
+    return {
+      rules: [{ ...ruleOf(of, versionNamesOf(of), ["", "status"]), operations: ["UPDATE"] }],
+      matchConditions: [{ name: "has-kept-fields", expression: HAS_KEPT_FIELDS }],
+      // Without it, the API server refuses such a write, and accepts all others.
+      failurePolicy: "Ignore",
     };
   if (hook === "protect")
     return {

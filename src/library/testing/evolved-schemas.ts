@@ -105,6 +105,7 @@ export class Evolution {
       (inner: Change) => this.#record(inner),
       (inner: Change) => this.#firstOfList(inner),
       (inner: Change) => this.#filteredList(inner),
+      (inner: Change) => this.#filteredMap(inner),
       (inner: Change) => this.#listForMap(inner),
     ];
     const isNested = depth > 0 && this.below(3) > 0;
@@ -275,6 +276,27 @@ export class Evolution {
       ],
       [(items) => items.map(up), (items) => items.filter(({ isNew }: Value) => !isNew).map(down)],
       (side) => this.#times(1 + this.below(4), () => item(side)),
+    );
+  }
+
+  #filteredMap(inner: Change): Change {
+    const [up, down] = inner.convert;
+    const properties = { ...inner.properties[1], isNew: { type: "boolean" } };
+    const entry = (side: Side): [string, Value] => [
+      `k${this.#count++}`,
+      { ...inner.generate(side), ...(side && this.below(3) && { isNew: true }) },
+    ];
+    const withoutNew = (map: Value): Value =>
+      Object.fromEntries(Object.entries<Value>(map).filter(([, { isNew }]) => !isNew));
+    return this.#mapped(
+      `filtered map ${inner.name}`,
+      [this.#field(), this.#field()],
+      [
+        { type: "object", additionalProperties: schemaOf(inner, 0) },
+        { type: "object", additionalProperties: { type: "object", properties } },
+      ],
+      [(map) => mapValues(map, up), (map) => mapValues(withoutNew(map), down)],
+      (side) => Object.fromEntries(this.#times(1 + this.below(2), () => entry(side))),
     );
   }
 

@@ -173,12 +173,19 @@ async function live(platform: Platform): Promise<void> {
   await waitForDeletion(admin, "v1/ConfigMap", "quiet", patiently);
 }
 
-/** Both versions get a number to scale, which must be odd, and v2 a list of which v1 sees one item. */
+/**
+ * Both versions get a number to scale, which must be odd, and a style of which v1 sees one field. v2
+ * gets a list of which v1 sees one item.
+ */
 const extended = (...more: Edit[]): Edits => ({
   "manifests.ts": [["image:", 'namespace: "ops", image:']],
   "greetings.ts": [
     ["    if (old?.spec", '    if (spec.copies % 2 === 0) return "copies must be odd";\n$&'],
     ["async finalize(greeting) {", "$&\nawait Bun.sleep(1000);"],
+    [
+      "async finalize(greeting) {",
+      '$&\nif (greeting.spec.text === "Large" && !greeting.spec.readers[0].note) throw new Error("lost");',
+    ],
   ],
   "resource.ts": [
     [
@@ -186,19 +193,26 @@ const extended = (...more: Edit[]): Edits => ({
       '$&, scale: { specReplicasPath: ".spec.copies", statusReplicasPath: ".status.copies" }',
     ],
     [/z\.object\(\{ text,/g, "$& copies: z.int().default(1),"],
-    ["secretName: z.string()", "to: text.optional(), $&"],
+    [
+      "secretName: z.string()",
+      "to: text.optional(), style: z.object({ font: text }).partial().optional(), $&",
+    ],
+    [
+      "signWith: secretKey",
+      "style: z.object({ font: text, color: text }).partial().optional(), $&",
+    ],
     [
       "signWith: secretKey",
       "readers: z.array(z.object({ name: text, note: z.string().optional() })).optional(), $&",
     ],
-    ["{ text, secretName } }", "{ text, secretName, copies, to } }"],
+    ["{ text, secretName } }", "{ text, secretName, copies, style, to } }"],
     [
       "{ text, signWith: secretName",
-      "{ text, copies, readers: to && [{ name: to }], signWith: secretName",
+      "{ text, copies, style, readers: to && [{ name: to }], signWith: secretName",
     ],
     [
       "{ text, signWith } }) => ({ spec: {",
-      "{ text, signWith, copies, readers } }) => ({ spec: { copies, to: readers?.[0]?.name,",
+      "{ text, signWith, copies, style, readers } }) => ({ spec: { copies, style, to: readers?.[0]?.name,",
     ],
     ...more,
   ],
@@ -208,10 +222,11 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
   const kubectl = (...args: string[]) => platform.kubectl(args);
   const inOps = (...args: string[]) => kubectl("-n", "ops", ...args);
   const [V1, V2] = ["greetings.v1.example.com", "greetings.v2.example.com"] as const;
-  const specOf = async (kind: string): Promise<object> =>
-    JSON.parse(await kubectl("get", kind, "hi", "-o", "json")).spec;
-  const patch = (kind: string, spec: object) =>
-    kubectl("patch", kind, "hi", "--type=merge", "-p", JSON.stringify({ spec }));
+  const specOf = async (kind: string, name = "hi"): Promise<object> =>
+    JSON.parse(await kubectl("get", kind, name, "-o", "json")).spec;
+  const merge = (kind: string, name: string, change: object) =>
+    kubectl("patch", kind, name, "--type=merge", "-p", JSON.stringify(change));
+  const patch = (kind: string, spec: object) => merge(kind, "hi", { spec });
   const apply = (version: string, name: string, spec: object, manager: string) => {
     const file = join(platform.dir, `${name}.json`);
     writeFileSync(
@@ -230,7 +245,11 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
       expect(await kubectl("get", "configmap/hi", "-o", "jsonpath={.data.text}")).toBe(text),
     );
 
-  await deploy(platform, "first", extended(["of: greetingsV1,", "$& storage: true,"]));
+  const first = await deploy(
+    platform,
+    "first",
+    extended(["of: greetingsV1,", "$& storage: true,"]),
+  );
   const readers = [{ name: "ann", note: "first" }, { name: "bob" }];
   await until("the webhooks", () => apply("v2", "hi", { text: "Hello", readers }, "new"));
   await patch(V1, { to: "eve" });
@@ -272,6 +291,16 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
     { name: "a", key: "key" },
   );
 
+  // An apply drops an object in which only a field that it cannot see remains.
+  await apply("v1", "styled", { text: "Styled", style: { font: "serif" } }, "old");
+  await merge(V2, "styled", { spec: { style: { color: "red" } } });
+  await apply("v1", "styled", { text: "Styled" }, "old");
+  expect(await specOf(V2, "styled")).toEqual({
+    text: "Styled",
+    copies: 1,
+    style: { color: "red" },
+  });
+
   await inOps("set", "env", `deployment/${NAME}`, "KUBUN_OPERATOR_WEBHOOKS_ONLY=1");
   await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
   {
@@ -292,7 +321,28 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
   await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
   await expectText("Local");
 
-  await kubectl("delete", "-f", manifests, "--timeout=100s");
+  // After a rollback, these are too large for the storage version. "large" goes with the CRD.
+  const finalizersOf = (name: string) =>
+    kubectl("get", V2, name, "-o", "jsonpath={.metadata.finalizers[*]}");
+  const held = [
+    [V1, "held1"],
+    [V2, "held2"],
+  ] as const;
+  const [own, other] = [`operator.kubun.dev/${NAME}`, "example.com/backup"];
+  for (const [, name] of held) {
+    await apply("v2", name, large, "new");
+    await merge(V2, name, { metadata: { finalizers: [own, other] } });
+  }
+  await kubectl("apply", "--server-side", "-f", first);
+  await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
+  for (const [kind, name] of held) {
+    await kubectl("delete", kind, name, "--wait=false");
+    await eventually(async () => expect(await finalizersOf(name)).toBe(other));
+    expect(await specOf(V2, name)).toEqual({ ...large, copies: 1 });
+    await merge(kind, name, { metadata: { finalizers: null } });
+  }
+
+  await kubectl("delete", "-f", first, "--timeout=100s");
   expect(
     await kubectl("get", "crd,namespace,clusterrole,validatingwebhookconfiguration", "-o", "name"),
   ).not.toMatch(/greeting|\/ops/);
