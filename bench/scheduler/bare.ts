@@ -12,7 +12,7 @@ import { findCandidates, pickOneNodeForPreemption } from "../../src/scheduler/pr
 import { SchedulingQueue } from "../../src/scheduler/queue.ts";
 import { defaultProfile } from "../../src/scheduler/testing.ts";
 import { Topology } from "../../src/scheduler/topology.ts";
-import { singleVictim } from "../../src/scheduler/victims.ts";
+import { singleVictimsOf } from "../../src/scheduler/victims.ts";
 import { gatedPod, nodeOf, otherPod, pauseOf, podOf, serviceOf } from "./objects.ts";
 import type { Workload } from "./workloads.ts";
 
@@ -138,7 +138,7 @@ export class Bare {
       info,
       preemptionCandidates,
       this.#cache,
-      { budgets: [], victimsOf: (placed) => placed.map(singleVictim) },
+      { budgets: [], victimsOf: singleVictimsOf },
       () => undefined,
       this.#random,
     );

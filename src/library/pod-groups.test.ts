@@ -7,9 +7,10 @@ import type * as core from "../api/gen/core/v1.ts";
 import { condition, isReady } from "../api/rules/conditions.ts";
 import { INITIALLY_SCHEDULED } from "../api/rules/pod-groups.ts";
 import { until } from "../testing/until.ts";
-import { Cluster } from "./mod.ts";
+import { Client, Cluster, waitFor } from "./mod.ts";
 
 const GROUP = "scheduling.k8s.io/v1beta1/PodGroup";
+const WORKLOAD = "scheduling.k8s.io/v1beta1/Workload";
 
 /** Two nodes, with room for two pods each. */
 async function start(): Promise<Cluster> {
@@ -116,4 +117,29 @@ test("pods wait for their group, and a deleted group stays until they have gone"
   expect((await groups.get("a")).metadata.deletionTimestamp).toBeString();
   await cluster.in("v1/Pod", "default").delete("a1");
   await until("the group has gone", async () => (await groups.list()).items.length === 0);
+});
+
+test("a Workload and a PodGroup are written, read and watched over gRPC-Web", async () => {
+  await using cluster = await start();
+  const kubeconfig = await cluster.kubeconfig();
+  using client = await Client.connect("test", { kubeconfig, protocol: "grpc-web" });
+  const schedulingPolicy = { gang: { minCount: 2 } };
+  const podGroupTemplates = [{ name: "workers", schedulingPolicy }];
+  const workloads = client.in(WORKLOAD, "default");
+  await workloads.create({ metadata: { name: "w" }, spec: { podGroupTemplates } });
+  const { items } = await workloads.list();
+  expect(items).toMatchObject([{ spec: { podGroupTemplates } }]);
+  expect(items).toEqual([await cluster.in(WORKLOAD, "default").get("w")]);
+
+  const groups = client.in(GROUP, "default");
+  const empty = { schedulingPolicy: { gang: { minCount: -1 } } };
+  await expect(groups.create({ metadata: { name: "a" }, spec: empty })).rejects.toThrow(
+    "spec.schedulingPolicy.gang.minCount",
+  );
+  const spec = { schedulingPolicy, disruptionMode: { all: {} } };
+  await groups.create({ metadata: { name: "a" }, spec });
+  const scheduled = waitFor(client, GROUP, "a", INITIALLY_SCHEDULED);
+  await cluster.apply(members("a1 a2"));
+  expect(await scheduled).toMatchObject({ spec });
+  expect(await groups.get("a")).toEqual(await cluster.in(GROUP, "default").get("a"));
 });

@@ -6,7 +6,7 @@ import { isTerminal } from "../api/rules/pods.ts";
 import type { Lister } from "../client/store.ts";
 import type { Cache, PlacedPod } from "./cache.ts";
 import { podKey } from "./pod-info.ts";
-import { singleVictim, type Victim } from "./victims.ts";
+import { singleVictimsOf, startOf, type VictimsOf } from "./victims.ts";
 
 export class GroupMembers {
   readonly #groups: Pick<Lister<scheduling.PodGroup>, "get">;
@@ -67,19 +67,23 @@ export class GroupMembers {
   }
 
   /** A member has its group's priority, and may take the other members with it. */
-  readonly victimsOf = (pods: readonly PlacedPod[]): Victim[] => {
+  readonly victimsOf: VictimsOf = (nodes, below) => {
     const whole = new Set<string>();
-    return pods.flatMap((placed) => {
-      const key = groupKeyOf(placed.info.pod);
+    const victims = singleVictimsOf(nodes, Number.POSITIVE_INFINITY).flatMap((single) => {
+      const { info } = single.pods[0]!;
+      const key = groupKeyOf(info.pod);
       const group = key && this.group(key);
-      if (!group) return { ...singleVictim(placed), isInGroup: key !== undefined };
+      if (!group) return { ...single, isInGroup: key !== undefined };
       const { priority = 0, disruptionMode } = group.spec;
-      if (!disruptionMode?.all) return { pods: [placed], priority, isInGroup: true };
+      if (!disruptionMode?.all) return { ...single, priority, isInGroup: true };
       // A pod that is only nominated has no place in the cache, and a higher priority anyway.
-      if (whole.has(key) || !this.#cache.placement(placed.info.key)) return [];
+      if (whole.has(key) || !this.#cache.placement(info.key)) return [];
       whole.add(key);
-      return { pods: this.placed(key), priority, isInGroup: true };
+      const pods = this.placed(key);
+      const start = pods.map((placed) => startOf(placed.info)).sort()[0] ?? single.start;
+      return { pods, priority, isInGroup: true, start };
     });
+    return victims.filter(({ priority }) => priority < below);
   };
 }
 

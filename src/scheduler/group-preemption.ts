@@ -118,10 +118,7 @@ export function preemptForGroup(
   )
     return { message: "ongoing preemption on nominated nodes", nominations };
 
-  const everyPod = [...cache.nodes()].flatMap((nodeInfo) =>
-    Array.from(nodeInfo.pods.values(), (info) => ({ info, nodeInfo })),
-  );
-  const potential = victimsOf(everyPod).filter((victim) => victim.priority < priority);
+  const potential = victimsOf(cache.nodes(), priority);
   if (potential.length === 0)
     return { message: "No preemption victims found for incoming preemptor" };
 

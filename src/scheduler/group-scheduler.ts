@@ -17,6 +17,7 @@ import {
 } from "./group-preemption.ts";
 import type { GroupStatusWriter } from "./group-status.ts";
 import { GROUP_UNSCHEDULABLE, type Member, type Quorum, Trial } from "./group-trial.ts";
+import type { GroupResult, Metrics } from "./metrics.ts";
 import { newAttempt } from "./plugin-runner.ts";
 import type { Preemptions } from "./preemption.ts";
 import { gateReason, type QueuedPodInfo, type SchedulingQueue } from "./queue.ts";
@@ -28,6 +29,7 @@ export interface GroupSchedulerOptions extends PreemptionContext {
   preemptions: Preemptions;
   results: ResultHandler;
   statuses: GroupStatusWriter;
+  metrics: Metrics;
   clock: Clock;
   /** Wakes the scheduling loop. */
   wake(): void;
@@ -123,7 +125,7 @@ export class GroupScheduler {
 
   /** Yields only to plugins and extenders. */
   async #schedule(key: string, taken: readonly QueuedPodInfo[]): Promise<void> {
-    const { members: groups, nominator, results, statuses } = this.#o;
+    const { members: groups, nominator, results, statuses, metrics } = this.#o;
     const group = groups.group(key)!;
     const placed = groups.placed(key);
     const members = taken.map((queued) => ({
@@ -137,18 +139,21 @@ export class GroupScheduler {
     };
     const attempt: GroupAttempt = { group, members, quorum, startedAt: performance.now() };
     for (const queued of taken) nominator.remove(queued.key);
+    let result: GroupResult = "error";
     try {
       const problem = inconsistency(
         group,
         [...members, ...placed].map(({ info }) => info.pod),
       );
       if (problem) throw new Error(problem);
-      await this.#try(attempt);
+      result = await this.#try(attempt);
     } catch (error) {
       for (const queued of taken)
         results.handleError(queued, attempt.startedAt, errorMessage(error));
       results.trackWrite(statuses.report(group, "SchedulerError", errorMessage(error)));
     }
+    const { schedulerName } = taken[0]!.info.profile;
+    metrics.observeGroupAttempt(schedulerName, result, performance.now() - attempt.startedAt);
   }
 
   /** Takes the group's other pending pods from the queue, or puts this one back to wait for them. */
@@ -166,9 +171,9 @@ export class GroupScheduler {
     return [popped, ...others.map((other) => queue.take(other.key, now))].sort(inTurn);
   }
 
-  async #try(attempt: GroupAttempt): Promise<void> {
-    const { members, quorum } = attempt;
-    const { algorithm, queue } = this.#o;
+  async #try(attempt: GroupAttempt): Promise<GroupResult> {
+    const { members, quorum, startedAt } = attempt;
+    const { algorithm, queue, metrics } = this.#o;
     using trial = new Trial(this.#o, members, quorum);
     // While the plugins run, a member may be deleted, recreated or bound by another scheduler.
     const isCurrent = ({ queued }: QueuedMember): boolean => queue.get(queued.key) === queued;
@@ -184,6 +189,7 @@ export class GroupScheduler {
       if (rejection) trial.reject(rejection.plugin, rejection.message);
       else trial.advance();
     }
+    metrics.observeGroupAlgorithmLatency(performance.now() - startedAt);
     const { refusal } = trial;
     if (refusal) {
       trial[Symbol.dispose]();
@@ -195,8 +201,11 @@ export class GroupScheduler {
     if (!members.every(isCurrent)) {
       for (const { queued } of members.filter(isCurrent))
         queue.requeueAfterError(queued.key, this.#o.clock.elapsed());
-    } else if (refusal) this.#refuse(attempt, trial, refusal);
-    else this.#bind(attempt, trial);
+      return "error";
+    }
+    if (refusal) return this.#refuse(attempt, trial, refusal);
+    this.#bind(attempt, trial);
+    return "scheduled";
   }
 
   async #runPlugins(member: Member): Promise<PluginRejectedError | undefined> {
@@ -229,7 +238,7 @@ export class GroupScheduler {
     results.trackWrite(statuses.report(group, "Scheduled", ""));
   }
 
-  #refuse(attempt: GroupAttempt, trial: Trial, refusal: string): void {
+  #refuse(attempt: GroupAttempt, trial: Trial, refusal: string): GroupResult {
     const { group, members, quorum, startedAt } = attempt;
     const { results, statuses, preemptions, nominator, queue, clock } = this.#o;
     // Any failed member's event may let the whole group fit.
@@ -242,7 +251,7 @@ export class GroupScheduler {
       // The deletion of its victims will requeue the group.
       for (const { queued } of members)
         queue.requeueUnschedulable(queued.key, unschedulablePlugins, clock.elapsed());
-      return;
+      return "waiting_on_preemption";
     }
     const preemption = this.#preempt(members, quorum);
     const message = preemption
@@ -273,6 +282,7 @@ export class GroupScheduler {
         preemption.victims,
       );
     results.trackWrite(statuses.report(group, "Unschedulable", message));
+    return preemption?.nominations ? "waiting_on_preemption" : "unschedulable";
   }
 
   #preempt(members: readonly Member[], quorum: Quorum): GroupPreemption | undefined {

@@ -50,6 +50,14 @@ async function start(nodeCount: number, gangs: Readonly<Record<string, Gang>>) {
       const { items } = await api.list<core.Pod>(pods);
       return items.flatMap((each) => (matches(each) ? each.metadata.name![0]! : [])).join("");
     },
+    /** The results for which the metrics have counted an attempt. */
+    results: (): string[] =>
+      Array.from(
+        scheduler.metrics
+          .text()
+          .matchAll(/^scheduler_podgroup_schedule_attempts_total.*result="(\w+)"/gm),
+        ([, result]) => result!,
+      ),
     [Symbol.asyncDispose]: () => scheduler.stop(),
   };
 }
@@ -59,6 +67,8 @@ test("a gang that a killed scheduler left partly bound goes before an older riva
   const bound = () => c.groupsOf(({ spec }) => spec.nodeName);
   await until("three pods are bound", async () => (await bound()).length >= 3);
   expect(await bound()).toBe("bbb");
+  await until("the rival is tried", () => c.results().length > 1);
+  expect(c.results()).toEqual(["scheduled", "unschedulable"]);
 });
 
 test("a gang preempts no more groups than it needs", async () => {
@@ -73,4 +83,5 @@ test("a gang preempts no more groups than it needs", async () => {
     c.groupsOf(({ metadata }) => !metadata.deletionTimestamp && metadata.name![0] !== "z");
   await until("a group has gone", async () => (await spared()).length <= 15);
   expect(await spared()).toHaveLength(15);
+  expect(c.results()).toContain("waiting_on_preemption");
 });

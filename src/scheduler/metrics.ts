@@ -2,6 +2,7 @@
 
 import { componentMetrics, enableNativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
+import { hasPodGroups } from "../api/features/pod-groups.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
 import {
@@ -17,6 +18,8 @@ import type { SchedulingQueue } from "./queue.ts";
 import { podResourceMetrics } from "./resource-metrics.ts";
 
 type Result = "scheduled" | "unschedulable" | "error";
+
+export type GroupResult = Result | "waiting_on_preemption";
 
 /** The kernel runs PreFilter to Score in one pass, which counts as Filter. */
 export type ExtensionPoint = "Filter" | "PostFilter" | "Permit" | "PreBind" | "Bind";
@@ -36,6 +39,23 @@ const resizeMetrics = (set: MetricSet) => ({
     "scheduler_resize_preemption_victims",
     "Number of victims selected for a deferred resize",
     exponentialBuckets(1, 2, 7),
+  ),
+});
+
+const groupMetrics = (set: MetricSet) => ({
+  attempts: set.counter(
+    "scheduler_podgroup_schedule_attempts_total",
+    "Number of attempts to schedule a PodGroup, by the result.",
+  ),
+  attemptDuration: set.histogram(
+    "scheduler_podgroup_scheduling_attempt_duration_seconds",
+    "Seconds that an attempt to schedule a PodGroup took, with preemption and without binding",
+    exponentialBuckets(0.001, 2, 15),
+  ),
+  algorithmLatency: set.histogram(
+    "scheduler_podgroup_scheduling_algorithm_duration_seconds",
+    "Seconds taken to find nodes for the pods of a PodGroup",
+    exponentialBuckets(0.001, 2, 15),
   ),
 });
 
@@ -137,6 +157,7 @@ export class Metrics {
   readonly #extensionSeries: Record<string, Record<string, Record<string, Series>>> =
     Object.create(null);
   readonly #resizes: ReturnType<typeof resizeMetrics> | undefined;
+  readonly #groups: ReturnType<typeof groupMetrics> | undefined;
 
   constructor(gates: FeatureGates, sources: MetricSources) {
     this.#gates = gates;
@@ -144,6 +165,7 @@ export class Metrics {
     this.#resizes = gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")
       ? resizeMetrics(this.#set)
       : undefined;
+    this.#groups = hasPodGroups(gates) ? groupMetrics(this.#set) : undefined;
     this.native = enableNativeHistograms(gates, this.#set, this.requests);
   }
 
@@ -198,6 +220,13 @@ export class Metrics {
     this.#resizes?.preemptions.inc();
     if (victims !== undefined) this.#resizes?.victims.observe(victims);
   }
+  observeGroupAttempt(profile: string, result: GroupResult, ms: number): void {
+    this.#groups?.attempts.inc(1, { profile, result });
+    this.#groups?.attemptDuration.observe(ms / 1000, { profile, result });
+  }
+  observeGroupAlgorithmLatency(ms: number): void {
+    this.#groups?.algorithmLatency.observe(ms / 1000);
+  }
   setPendingPods(counts: Record<"active" | "backoff" | "unschedulable" | "gated", number>): void {
     for (const [queue, n] of Object.entries(counts)) this.#pending.set(n, { queue });
   }
@@ -206,6 +235,7 @@ export class Metrics {
     // As upstream, metrics without labels exist before their first observation.
     this.#preemptions.inc(0);
     for (const histogram of [this.#victims, this.#podAttempts, this.#algorithm]) histogram.series();
+    this.#groups?.algorithmLatency.series();
     return (
       this.#set.text() +
       queueMetrics(this.#sources.queue()) +

@@ -22,7 +22,6 @@ export interface PodWritesOptions {
   recorder(info: PodInfo): EventSink;
 }
 
-/** No method throws. Failures are logged, and the pod's next attempt repeats the write. */
 /** A pod that preempts, alone or for its group. */
 export interface Preemptor {
   /** Its key in `Preemptions`. */
@@ -32,6 +31,7 @@ export interface Preemptor {
   group?: scheduling.PodGroup;
 }
 
+/** No method throws. Failures are logged, and the pod's next attempt repeats the write. */
 export class PodWrites {
   readonly #options: PodWritesOptions;
 

@@ -81,14 +81,14 @@ function selectVictimsOnNode(
   { budgets, victimsOf }: VictimRules,
   otherFilters: OtherFilters,
 ): Candidate | string[] {
-  const pods = Array.from(nodeInfo.pods.values(), (other) => ({ info: other, nodeInfo }));
-  const potentialVictims = victimsOf(pods).filter(({ priority }) => priority < info.priority);
+  const potentialVictims = victimsOf([nodeInfo], info.priority);
   if (potentialVictims.length === 0)
     return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
   using without = new WithoutVictims(cache, potentialVictims);
   const hasRoom = (): boolean => fits(info, nodeInfo, cache, otherFilters);
   if (!hasRoom()) return filterReasons(info, nodeInfo, cache, otherFilters);
-  return { nodeInfo, ...without.reprieve(budgets, hasRoom) };
+  const { victims, numPdbViolations } = without.reprieve(budgets, hasRoom);
+  return { nodeInfo, victims, numPdbViolations };
 }
 
 const highestPriority = (c: Candidate) => c.victims[0]?.priority ?? Number.NEGATIVE_INFINITY;

@@ -42,7 +42,7 @@ import { ResultHandler } from "./result-handler.ts";
 import { SchedulingAlgorithm, type SchedulingFailure } from "./schedule-one.ts";
 import { schedulerOptions } from "./settings.ts";
 import { Topology } from "./topology.ts";
-import { singleVictim, type VictimsOf } from "./victims.ts";
+import { singleVictimsOf } from "./victims.ts";
 import { VolumeBinding } from "./volume-binding.ts";
 import { Volumes } from "./volumes.ts";
 
@@ -198,7 +198,7 @@ export class Scheduler implements Component {
     this.#pluginRunner = new PluginRunner(this.#cache, extenders);
     const { podGroups, podDisruptionBudgets } = this.#sources;
     const members = podGroups && new GroupMembers(podGroups.lister, this.#cache);
-    const victimsOf: VictimsOf = members?.victimsOf ?? ((placed) => placed.map(singleVictim));
+    const victimsOf = members?.victimsOf ?? singleVictimsOf;
     this.#algorithm = new SchedulingAlgorithm({
       cache: this.#cache,
       cycle: this.#cycle,
@@ -261,6 +261,7 @@ export class Scheduler implements Component {
         queue: this.#queue,
         preemptions: this.#preemptions,
         results: this.#results,
+        metrics: this.metrics,
         statuses: new GroupStatusWriter({
           ...common,
           transport,

@@ -3,6 +3,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as policyV1 from "../api/gen/policy/v1.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
 import type { Cache, PlacedPod } from "./cache.ts";
+import type { NodeInfo } from "./node-info.ts";
 import type { PodFootprint } from "./pod-info.ts";
 
 /** Pods that are evicted together: one, or all of a PodGroup whose disruptionMode is `all`. */
@@ -10,30 +11,40 @@ export interface Victim {
   readonly pods: readonly PlacedPod[];
   readonly priority: number;
   readonly isInGroup: boolean;
+  /** The earliest `startOf` its pods. */
+  readonly start: string;
 }
 
-/** Turns pods into victims, which may have further pods on other nodes. */
-export type VictimsOf = (pods: readonly PlacedPod[]) => Victim[];
-
-export const singleVictim = (placed: PlacedPod): Victim => ({
-  pods: [placed],
-  priority: placed.info.priority,
-  isInGroup: false,
-});
+/** Returns the victims on these nodes that are below a priority. They may have pods on other nodes. */
+export type VictimsOf = (nodes: Iterable<NodeInfo>, below: number) => Victim[];
 
 /** A pod that has not started loses no work, so it counts as the youngest. */
 export const startOf = ({ pod }: PodFootprint): string =>
   pod.status?.startTime ?? `9999 ${pod.metadata.creationTimestamp}`;
 
-const earliestStart = ({ pods }: Victim): string =>
-  pods.map(({ info }) => startOf(info)).sort()[0]!;
+/** Without PodGroups. It runs for each node that a preemptor tries. */
+export const singleVictimsOf: VictimsOf = (nodes, below) => {
+  const victims: Victim[] = [];
+  for (const nodeInfo of nodes)
+    for (const info of nodeInfo.pods.values()) {
+      const { priority } = info;
+      if (priority >= below) continue;
+      victims.push({
+        pods: [{ info, nodeInfo }],
+        priority,
+        isInGroup: false,
+        start: startOf(info),
+      });
+    }
+  return victims;
+};
 
 /** More important first: higher priority, then groups, larger ones, and those that have run longer. */
 const byImportance = (a: Victim, b: Victim): number =>
   b.priority - a.priority ||
   Number(b.isInGroup) - Number(a.isInGroup) ||
   b.pods.length - a.pods.length ||
-  earliestStart(a).localeCompare(earliestStart(b));
+  Number(a.start > b.start) - Number(a.start < b.start);
 
 export const isTerminatingByPreemption = ({ metadata, status }: coreV1.Pod): boolean =>
   !!metadata.deletionTimestamp &&
@@ -42,46 +53,49 @@ export const isTerminatingByPreemption = ({ metadata, status }: coreV1.Pod): boo
       c.type === "DisruptionTarget" && c.status === "True" && c.reason === "PreemptionByScheduler",
   );
 
-/** Returns the pods that would exceed a PodDisruptionBudget if all were preempted in this order. */
-function filterPodsWithPdbViolation(
-  pods: readonly PlacedPod[],
+/** How many pods of each victim would exceed a PodDisruptionBudget, if all were preempted in order. */
+function pdbViolationsOf(
+  victims: readonly Victim[],
   budgets: readonly policyV1.PodDisruptionBudget[],
-): Set<PlacedPod> {
-  const found = new Set<PlacedPod>();
+): Map<Victim, number> {
+  const violations = new Map<Victim, number>();
   const disruptionsAllowed = new Map(budgets.map((b) => [b, b.status?.disruptionsAllowed ?? 0]));
-  for (const placed of pods) {
-    const { namespace, name = "", labels } = placed.info.pod.metadata;
+  const violates = ({ info }: PlacedPod): boolean => {
+    const { namespace, name = "", labels } = info.pod.metadata;
+    let isViolating = false;
     for (const [budget, allowed] of disruptionsAllowed) {
       if (budget.metadata.namespace !== namespace || !labelMatcher(budget.spec.selector)(labels))
         continue;
       // This pod's eviction is already counted.
       if (budget.status?.disruptedPods?.[name]) continue;
       disruptionsAllowed.set(budget, allowed - 1);
-      if (allowed <= 0) found.add(placed);
+      isViolating ||= allowed <= 0;
     }
+    return isViolating;
+  };
+  for (const victim of victims) {
+    const { length } = victim.pods.filter(violates);
+    if (length > 0) violations.set(victim, length);
   }
-  return found;
+  return violations;
 }
 
 /** @param victims the most important first */
 function sparing(
   victims: readonly Victim[],
   budgets: readonly policyV1.PodDisruptionBudget[],
-): { order: Victim[]; violating: Set<PlacedPod> } {
-  const violating = filterPodsWithPdbViolation(
-    victims.flatMap(({ pods }) => pods),
-    budgets,
-  );
-  const isProtected = ({ pods }: Victim): boolean => pods.some((pod) => violating.has(pod));
-  const others = victims.filter((victim) => !isProtected(victim));
-  return { order: [...victims.filter(isProtected), ...others], violating };
+): { order: readonly Victim[]; violations?: Map<Victim, number> } {
+  if (budgets.length === 0) return { order: victims };
+  const violations = pdbViolationsOf(victims, budgets);
+  const others = victims.filter((victim) => !violations.has(victim));
+  return { order: [...violations.keys(), ...others], violations };
 }
 
 /** First those that a PodDisruptionBudget protects, and the least important last. */
 export const inSparingOrder = (
   victims: readonly Victim[],
   budgets: readonly policyV1.PodDisruptionBudget[],
-): Victim[] => sparing(victims.toSorted(byImportance), budgets).order;
+): readonly Victim[] => sparing(victims.toSorted(byImportance), budgets).order;
 
 export interface Eviction {
   /** The pods to preempt, the most important first. */
@@ -111,18 +125,18 @@ export class WithoutVictims implements Disposable {
     budgets: readonly policyV1.PodDisruptionBudget[],
     fitsBeside: (victim: Victim) => boolean,
   ): Eviction {
-    const { order, violating } = sparing(this.#victims, budgets);
+    const { order, violations } = sparing(this.#victims, budgets);
     for (const victim of order) {
       this.#simulate(victim, 1);
       if (!fitsBeside(victim)) this.#simulate(victim, -1);
     }
-    const evicted = this.#victims.flatMap((victim) =>
-      this.#removed.has(victim) ? victim.pods : [],
-    );
-    return {
-      victims: evicted.map(({ info }) => info),
-      numPdbViolations: evicted.filter((pod) => violating.has(pod)).length,
-    };
+    const eviction: Eviction = { victims: [], numPdbViolations: 0 };
+    for (const victim of this.#victims) {
+      if (!this.#removed.has(victim)) continue;
+      for (const { info } of victim.pods) eviction.victims.push(info);
+      eviction.numPdbViolations += violations?.get(victim) ?? 0;
+    }
+    return eviction;
   }
 
   [Symbol.dispose](): void {
