@@ -397,6 +397,27 @@ class Case {
     if (error.includes('"null"')) this.#violate("no error is about a null that nobody sent", error);
   }
 
+  /** A manager drops the values that kept its object from the version of another manager. */
+  async #checkRepair(): Promise<void> {
+    const name = "repaired";
+    const apply = (manager: string, side: Side, spec: Value) =>
+      this.#cluster.client
+        .named(manager)
+        .apply(this.#versions[side]!, { metadata: { name, labels: { [manager]: "" } }, spec });
+    await apply("bob", 0, {});
+    Object.assign(this.#evolution, { inflates: true, spoils: true });
+    const unusual = this.#change.generate(1);
+    Object.assign(this.#evolution, { inflates: false, spoils: false });
+    const spec = JSON.parse(JSON.stringify(unusual), (_, each) =>
+      typeof each === "string" && each.includes("---") ? undefined : each,
+    );
+    for (const each of [unusual, spec])
+      if (!(await this.#write(apply("ann", 1, each), true))) return;
+    const stored = (await this.#in(1).get(name)).spec;
+    if (!holdsSame(stored, spec))
+      this.#violate("an apply stores what it is given", `${brief(spec)} gave ${brief(stored)}`);
+  }
+
   /** Resolves with whether the cluster and the operator have brought it about. */
   #reaches(law: string, condition: () => Promise<void>): Promise<boolean> {
     return eventually(condition).then(
@@ -414,6 +435,7 @@ class Case {
     const finalize = async ({ metadata, spec }: Value) =>
       void this.#finalized.set(metadata.name, spec);
     await this.#deploy(this.#storedAs[1]!, { finalize });
+    await this.#checkRepair();
     for (const name of ["d0", "d1", "d2"]) await this.#create(name, 1, 2);
     const before = new Map<string, Value[]>();
     for (const name of this.#names.filter((each) => this.#isHeld(each))) {

@@ -14,6 +14,7 @@ import { versionsOf } from "../custom-resource.ts";
 import type { Webhook } from "../installation.ts";
 import type { Stored } from "../object-types.ts";
 import { editable } from "../results.ts";
+import { applyProblemOf } from "./applied.ts";
 import { convertedTo } from "./conversion.ts";
 import type { AdmissionTools, Operator } from "./definition.ts";
 import { type Hook, standInOf } from "./layout.ts";
@@ -83,9 +84,13 @@ async function verdictOf(
   if (hook === "remove") return verdictFor(await removalProblemOf(client, of));
   const write = await writeOf(client, of, request);
   if (hook === "protect") return verdictFor(lossProblemOf(of, write));
-  if (hook === "refill") {
+  if (hook === "apply") {
+    const problem = applyProblemOf(write, request.subResource === "status" ? "status" : "spec");
     const { schema } = versionsOf(of).find(({ name }) => name === request.resource.version)!;
-    return changeTo(write.object, withEmptied(write.object, schema));
+    // Where only hidden fields remain, it leaves a null, which the schema would refuse.
+    return problem
+      ? verdictFor(problem)
+      : changeTo(write.object, withEmptied(write.object, schema));
   }
   // The hook "protect" refuses a stand-in, and knows why.
   if (isBookkeeping(write) || (versionsOf(of).length > 1 && standInOf(write.object)))

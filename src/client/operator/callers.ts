@@ -6,7 +6,7 @@ import { type Hook, type Identity, serviceNameOf } from "./layout.ts";
 export const kindOfHook = {
   convert: "apiextensions.k8s.io/v1/CustomResourceDefinition",
   default: "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration",
-  refill: "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration",
+  apply: "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration",
   validate: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",
   protect: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",
   remove: "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration",

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import * as z from "zod";
 import { customResource } from "../custom-resource.ts";
 import type { Collection } from "../resources.ts";
+import { applyProblemOf } from "./applied.ts";
 import { checkConversions } from "./check-conversions.ts";
 import { convertedTo } from "./conversion.ts";
 import { conversionWebhook } from "./conversion-webhook.ts";
@@ -242,6 +243,33 @@ test("server-side apply removes one hidden field, or is refused if there are too
   expect(afterRemoval({ env: envOf(3000) }, { env: envOf(2999) })).toEqual({ env: envOf(2999) });
   expect(afterRemoval({ env: envOf(8000) }, { env: envOf(8000) })).toEqual({ env: envOf(8000) });
   expect(() => afterRemoval({ env: envOf(8000) }, { env: envOf(7999) })).toThrow("use a patch");
+});
+
+test("an apply is refused if it has lost a field or an item that its manager still has", () => {
+  const fields = {
+    "f:ports": { 'k:{"port":80,"protocol":"TCP"}': { ".": {}, "f:name": {} } },
+    "f:tags": { 'v:"a"': {} },
+  };
+  const port = { protocol: "TCP", port: 80 };
+  const before = { ports: [{ port: 53 }, { ...port, name: "http" }], tags: ["b", "a"], other: 1 };
+  const problemOf = (spec: object, entry = {}, part: "spec" | "status" = "spec") => {
+    const managedFields = [
+      { operation: "Apply", apiVersion: V2, fieldsV1: { "f:spec": fields }, ...entry },
+    ];
+    return applyProblemOf(
+      { object: objectOf(V2, spec, { managedFields }), old: objectOf(V2, before) },
+      part,
+    );
+  };
+  expect(problemOf({ ports: [{ ...port, name: "web" }], tags: ["a"] })).toBeUndefined();
+  expect(problemOf({ ...before, ports: [port] })).toContain(
+    'spec.ports.{"port":80,"protocol":"TCP"}.name,',
+  );
+  expect(problemOf({ ...before, tags: ["b"] })).toContain('spec.tags."a",');
+  expect(problemOf({})).toContain("spec.ports,");
+  for (const entry of [{ operation: "Update" }, { apiVersion: V1 }])
+    expect(problemOf({}, entry)).toBeUndefined();
+  expect(problemOf({}, {}, "status")).toBeUndefined();
 });
 
 const withKept = (losses: unknown): Any =>

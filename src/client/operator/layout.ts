@@ -36,10 +36,10 @@ export const standInProblemOf = (object: KubeObject): string =>
 
 export type Identity = Pick<Installation, "name" | "namespace">;
 /**
- * "protect" refuses the writes that a conversion would damage, "refill" replaces the nulls that
- * server-side apply leaves where only hidden fields remain, and "remove" delays a deletion.
+ * "protect" refuses the writes that a conversion would damage, "apply" corrects or refuses what
+ * server-side apply has made of several versions, and "remove" delays a deletion.
  */
-export type Hook = "convert" | "protect" | "refill" | "default" | "validate" | "remove";
+export type Hook = "convert" | "protect" | "apply" | "default" | "validate" | "remove";
 
 /** The name of the Service, and of the Secret with its certificate. */
 export const serviceNameOf = ({ name }: Identity): string => `${name}-webhooks`;
@@ -58,7 +58,7 @@ export function hooksOf(operator: Operator<KubeObject>): Hook[] {
   const needs: Record<Hook, boolean> = {
     convert: length > 1,
     protect: length > 1,
-    refill: length > 1,
+    apply: length > 1,
     default: typeof operator.default === "function",
     validate: typeof operator.validate === "function",
     remove: length > 1 || (length > 0 && Boolean(operator.finalize)),

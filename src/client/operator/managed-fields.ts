@@ -5,7 +5,7 @@ import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 
 /** A set of fields, in the format FieldsV1. */
-interface Fields {
+export interface Fields {
   [member: string]: Fields;
 }
 

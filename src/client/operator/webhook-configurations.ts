@@ -137,6 +137,18 @@ function conditionsOfProtect(of: CustomResource<KubeObject>): MatchCondition[] {
   return [{ name: "involves-conversion", expression }];
 }
 
+const hasManager = (object: string, condition: string): string =>
+  `${object}.metadata.?managedFields.orValue([]).exists(entry, ${condition})`;
+
+/** A request does not say whether it is an apply. */
+const conditionsOfApply: MatchCondition[] = [
+  { name: "is-applied", expression: hasManager("object", "entry.operation == 'Apply'") },
+  {
+    name: "involves-conversion",
+    expression: `${HAS_KEPT_FIELDS} || ${hasManager("oldObject", "entry.apiVersion != object.apiVersion")}`,
+  },
+];
+
 const deletionRule = (group: string, resources: string[]): RuleWithOperations => ({
   apiGroups: [group],
   apiVersions: ["v1"],
@@ -167,11 +179,11 @@ function matchOf(
       failurePolicy: "Ignore",
       timeoutSeconds: REMOVAL_TIMEOUT_SECONDS,
     };
-  if (hook === "refill")
+  if (hook === "apply")
     return {
       rules: [{ ...ruleOf(of, versionNamesOf(of), ["", "status"]), operations: ["UPDATE"] }],
-      matchConditions: [{ name: "has-kept-fields", expression: HAS_KEPT_FIELDS }],
-      // Without it, the API server refuses such a write, and accepts all others.
+      matchConditions: conditionsOfApply,
+      // Such an apply needs conversions, and so fails anyway while no pod runs.
       failurePolicy: "Ignore",
     };
   if (hook === "protect")

@@ -301,6 +301,14 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
     style: { color: "red" },
   });
 
+  // An apply that makes an object fit the version of another manager loses nothing that it has.
+  await apply("v1", "shrunk", { text: "Shrunk" }, "old");
+  const small = { text: "Shrunk", style: { color: "red" } };
+  await apply("v2", "shrunk", { ...large, ...small }, "new");
+  await expect(apply("v2", "shrunk", small, "new")).rejects.toThrow("would lose spec.style");
+  await merge(V2, "shrunk", { spec: { readers: null } });
+  await apply("v2", "shrunk", small, "new");
+
   await inOps("set", "env", `deployment/${NAME}`, "KUBUN_OPERATOR_WEBHOOKS_ONLY=1");
   await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
   {
