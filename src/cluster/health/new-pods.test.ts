@@ -91,7 +91,7 @@ test.each([
   ["pods", "request.userInfo.username.endsWith('-controller')", UNTESTED],
   ["pods/status", "false", /^no new pod can be reported as running.*'guard'/],
   ["pods/status", "!('system:nodes' in request.userInfo.groups)", /^no new pod can be reported/],
-  ["pods/status", "request.namespace != 'default'", /^a policy for default\/web blocks/],
+  ["pods/status", "request.namespace != 'default'", /^admission in the namespace default blocks/],
   ["endpointslices", "false", /^no new pod can be added to a Service.*'guard'/],
   ["serviceaccounts/token", "false", /^no new pod can be given a service account token/],
 ])("a policy for %s with the rule %s gives %p", async (resource, expression, pattern) => {

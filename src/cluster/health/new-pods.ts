@@ -197,7 +197,9 @@ class NewPodCheck {
     if (selectsAll && !refuser.readsNamespace && !refuser.readsObject) this.#refuse(step, refusal);
     // A broken webhook has a warning already.
     else if (!BROKEN.test(refusal))
-      this.problems.push(problem("AdmissionFailing", `a policy for ${namespace}/${name}`, refusal));
+      this.problems.push(
+        problem("AdmissionFailing", `admission in the namespace ${namespace}`, refusal),
+      );
   }
 }
 
