@@ -141,8 +141,9 @@ async function expectNewApplication(
 
 /** One of this many batches reaches the components write by write. */
 const LIVE_PERIOD = 5;
-/** Milliseconds. A longer pause would let the nodes' Leases expire. */
-const MAX_PAUSE = 25_000;
+/** Milliseconds. A longer pause would end BGP sessions, and count as a hang. */
+const MAX_PAUSE = 55_000;
+const KEEP_PAUSED_NODES = "--controller-manager-arg=node-monitor-grace-period=2m";
 
 /**
  * Stops the nodes and the gateway, so that they sync once for many objects. Otherwise they sync
@@ -176,7 +177,12 @@ function expectNoCrash({ dataDir }: TestCluster): void {
  * @param defaultCases the number of objects, unless KUBUN_CASES is set
  */
 export async function testAcceptedObjects(flags: string[], defaultCases: number): Promise<void> {
-  await using cluster = await TestCluster.up(["--nodes=2", "--gateway-api", ...flags]);
+  await using cluster = await TestCluster.up([
+    "--nodes=2",
+    "--gateway-api",
+    KEEP_PAUSED_NODES,
+    ...flags,
+  ]);
   await buildBox(cluster);
   const api = new HttpTransport((await findConfig(cluster.kubeconfig, {})).config, {
     bigInts: true,
