@@ -204,9 +204,14 @@ async function checksOf(dir: DataDir): Promise<Check[]> {
   // `judge` has reported a record that cannot be read.
   if (!isReadable(dir)) return rows;
   const networks = isLinux ? (dir.read() ?? decision?.spec) : undefined;
+  // What refuses the start, such as a file in place of a directory, can also break these.
+  const unlessRefused = (error: unknown): Problem[] => {
+    if (canStart(rows)) throw error;
+    return [];
+  };
   const problems = withoutDuplicates([
-    ...(await clusterProblems(dir)),
-    ...(networks ? await conflictProblems(networks) : []),
+    ...(await clusterProblems(dir).catch(unlessRefused)),
+    ...(networks ? await conflictProblems(networks).catch(unlessRefused) : []),
   ]);
   // The row for the firewall judges only the chains that a cluster opens.
   const isContradicted = ({ name, state }: Check): boolean =>

@@ -249,7 +249,7 @@ export function checkDirectories({ dir, stored, way }: Start): void {
   const reason = whyUnwritable(runDir, "directory");
   if (reason)
     throw new UsageError(
-      `the cluster's sockets cannot be created in ${runDir}, because ${reason}: make it writable`,
+      `the cluster's sockets cannot be created in ${runDir}, because ${reason}: correct that`,
     );
 }
 

@@ -47,7 +47,7 @@ const stillExists = ({ id, dataDir }: ClusterAllocation) =>
 
 /** Clusters that run here, or crashed and were not taken down. */
 export function localClusterAllocations(): ClusterAllocation[] {
-  if (!isRealRoot() || !existsSync(SHARED_DIR)) return [];
+  if (!isRealRoot() || !existsSync(`${SHARED_DIR}/`)) return [];
   return readdirSync(SHARED_DIR, { withFileTypes: true })
     .filter((e) => e.isDirectory())
     .map(({ name: id }) => {

@@ -322,7 +322,14 @@ export const cases: Record<CheckName, readonly Case[]> = {
       refuses: ["named", "worker"],
       fault: "mkdir -p /run/kubun; mount -t tmpfs -o ro tmpfs /run/kubun",
       refusal: /sockets cannot be created in \/run\/kubun/,
-      remedy: { words: [/make it writable/, "umount /run/kubun"] },
+      remedy: { words: [/correct that/, "umount /run/kubun"] },
+    },
+    {
+      title: "the sockets' directory is a file",
+      refuses: ["named"],
+      fault: "rm -rf /run/kubun; touch /run/kubun",
+      refusal: /sockets cannot be created in \S+, because \/run\/kubun is a file/,
+      remedy: { words: [/correct that/, "rm /run/kubun"] },
     },
     {
       title: "the directory of a new cluster has other files",
