@@ -353,10 +353,10 @@ class Case {
     const other: Side = side ? 0 : 1;
     const name = "applied";
     const spec = this.#change.generate(side);
+    // The API server prunes differently for a manager that has metadata.
+    const metadata = { name, labels: this.#number % 2 ? { app: "a" } : undefined };
     const apply = (manager: string, version: Side, content: object) =>
-      this.#cluster.client
-        .named(manager)
-        .apply(this.#versions[version]!, { metadata: { name }, ...content });
+      this.#cluster.client.named(manager).apply(this.#versions[version]!, { metadata, ...content });
     if (!(await this.#write(apply("ann", side, { spec }), false))) return;
     await this.#write(apply("bob", other, { metadata: { name, labels: { by: "bob" } } }), false);
     for (let i = 0; i < EDITS; i++) {

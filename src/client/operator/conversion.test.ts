@@ -61,7 +61,7 @@ const sites = sitesStoredAs("v2");
 const objectOf = (apiVersion: string, spec: object, metadata = {}): Any => ({
   apiVersion,
   kind: "Site",
-  metadata: { name: "a", ...metadata },
+  metadata: { name: "a", uid: "1", ...metadata },
   spec,
 });
 
@@ -229,18 +229,20 @@ const envOf = (count: number) =>
 const applied = { managedFields: [{ operation: "Apply", apiVersion: V2 }] };
 
 /** What server-side apply converts back, after it has removed the annotations that `after` lacks. */
-function afterRemoval(before: object, after: object): unknown {
-  const [merged, pruned] = [before, after].map((spec) =>
-    convertedTo(sites, objectOf(V2, spec, applied), V1),
-  );
-  const kept = Object.entries(merged!.metadata.annotations!).filter(
-    ([key]) => key in pruned!.metadata.annotations!,
+function afterRemoval(before: object, after: object, prunedMetadata: object = applied): unknown {
+  const merged = convertedTo(sites, objectOf(V2, before, applied), V1);
+  const pruned = convertedTo(sites, objectOf(V2, after, prunedMetadata), V1);
+  const kept = Object.entries(merged.metadata.annotations!).filter(
+    ([key]) => key in pruned.metadata.annotations!,
   );
   return convertedTo(sites, objectOf(V1, {}, { annotations: Object.fromEntries(kept) }), V2).spec;
 }
 
 test("server-side apply removes one hidden field, or is refused if there are too many", () => {
   expect(afterRemoval({ env: envOf(3000) }, { env: envOf(2999) })).toEqual({ env: envOf(2999) });
+  expect(afterRemoval({ env: envOf(2) }, { env: envOf(1) }, { uid: undefined })).toEqual({
+    env: envOf(1),
+  });
   expect(afterRemoval({ env: envOf(8000) }, { env: envOf(8000) })).toEqual({ env: envOf(8000) });
   expect(() => afterRemoval({ env: envOf(8000) }, { env: envOf(7999) })).toThrow("use a patch");
 });
@@ -351,7 +353,8 @@ test.each([
     expect((await review([withMetadata(standIn, change)], V1)).convertedObjects).toEqual([
       withMetadata(stored, change),
     ]);
-  for (const refused of [standIn, { ...standIn, unconverted: undefined }])
+  const pruned = withMetadata(standIn, { uid: undefined, resourceVersion: undefined });
+  for (const refused of [standIn, pruned, { ...standIn, unconverted: undefined }])
     expect((await review([refused], V1)).result.message).toContain("cannot be converted");
 });
 

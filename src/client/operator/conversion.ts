@@ -183,9 +183,17 @@ function routeOf(of: Collection, object: Resource, to: string): [Leg, Leg][] {
         .map(({ up, down }) => [up, down]);
 }
 
+/**
+ * Whether server-side apply has reduced the metadata to the fields that have a manager. It does so
+ * while it looks for the dropped fields of a manager that has a label or an annotation.
+ */
+export const isPruned = ({ metadata }: KubeObject): boolean =>
+  !metadata.uid && !metadata.managedFields;
+
 /** Whether server-side apply may remove a field of this version. */
-const isAppliedAs = ({ metadata }: KubeObject, { name }: Version): boolean =>
-  (metadata.managedFields ?? []).some(
+const isAppliedAs = (object: KubeObject, { name }: Version): boolean =>
+  isPruned(object) ||
+  (object.metadata.managedFields ?? []).some(
     ({ operation, apiVersion = "" }) =>
       operation === "Apply" && parseApiVersion(apiVersion).version === name,
   );

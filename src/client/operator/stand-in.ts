@@ -8,7 +8,7 @@ import { parseApiVersion } from "../../api/object.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { ORIGINAL_FIELD, versionsOf } from "../custom-resource.ts";
 import type { Collection } from "../resources.ts";
-import type { ConversionError, Resource } from "./conversion.ts";
+import { type ConversionError, isPruned, type Resource } from "./conversion.ts";
 import { STAND_IN_LABEL, type StandIn, standInOf, standInProblemOf } from "./layout.ts";
 import { smallestValueOf } from "./sample-values.ts";
 import type { Content } from "./schema-fit.ts";
@@ -16,6 +16,7 @@ import type { Content } from "./schema-fit.ts";
 /** The metadata is the stand-in's own, because a deletion changes it. */
 interface Original extends Content {
   apiVersion: string | undefined;
+  /** Left out for an object that is being deleted. */
   resourceVersion: string | undefined;
 }
 
@@ -28,7 +29,7 @@ export function standInFor(
   const { version } = parseApiVersion(apiVersion);
   const { schema } = versionsOf(of).find(({ name }) => name === version)!;
   const { kind, metadata, spec, status } = object;
-  const { resourceVersion } = metadata;
+  const resourceVersion = metadata.deletionTimestamp ? undefined : metadata.resourceVersion;
   const original: Original = { apiVersion: object.apiVersion, resourceVersion, spec, status };
   const label: StandIn = readable ? "ReadOnly" : "Failed";
   const labels = { ...metadata.labels, [STAND_IN_LABEL]: label };
@@ -51,8 +52,9 @@ export function originalOf(object: Resource): Resource {
   const { kind, metadata } = object;
   // Server-side apply removes fields in each manager's version, which would have no effect here.
   // Storing a stand-in gives it another resourceVersion.
-  const isUnstored = resourceVersion !== undefined && resourceVersion === metadata.resourceVersion;
-  if (isUnstored && !metadata.deletionTimestamp) throw new Error(standInProblemOf(object));
+  const isUnstored = isPruned(object) || resourceVersion === metadata.resourceVersion;
+  if (resourceVersion !== undefined && isUnstored && !metadata.deletionTimestamp)
+    throw new Error(standInProblemOf(object));
   const { [STAND_IN_LABEL]: _, ...labels } = metadata.labels!;
   return { ...content, kind, metadata: { ...metadata, labels } };
 }

@@ -234,7 +234,7 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
       JSON.stringify({
         apiVersion: `example.com/${version}`,
         kind: "Greeting",
-        metadata: { name },
+        metadata: { name, ...(name === "shared" && { labels: { [manager]: "" } }) },
         spec,
       }),
     );
