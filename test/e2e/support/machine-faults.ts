@@ -323,7 +323,7 @@ export const upFaults: readonly Fault[] = [
   {
     what: "a webhook's Service is gone",
     ...objects(webhook({ service })),
-    cause: /leftover.*default\/gone does not exist.*error PodsRefused: no new pod can be created/s,
+    cause: /error PodsRefused: no new pod can be created.*leftover.*default\/gone does not exist/s,
   },
   {
     what: "the Service of one namespace's webhook is gone",
