@@ -5,8 +5,9 @@ import type { Ages } from "./ages.ts";
 import { encodeArchive, readOutline } from "./archive.ts";
 import { contentsOf } from "./contents.ts";
 import { type BackupLocation, openLocation, s3Location } from "./location.ts";
-import { writeNamedBackup } from "./named-file.ts";
+import { readFamily, writeNamedBackup } from "./named-file.ts";
 import { headerOf } from "./read-state.ts";
+import { historyOf } from "./retention.ts";
 import { Bucket } from "./s3/bucket.ts";
 import { MockS3 } from "./s3/testing.ts";
 import type { BackupPart, IndexPart } from "./state.ts";
@@ -33,6 +34,8 @@ async function backUp(location: BackupLocation, step: Step, version: number, nam
   const ages: Ages = { unit: 1, last: born, bytes: [[born, size!]] };
   const id = String(step).startsWith("#") ? String(step) : settings.id;
   const header = { ...headerOf({ ...settings, id }, step !== "bare"), localImages: [`${version}`] };
+  const own = (await readFamily(location, name)).filter((each) => each.header.cluster.id === id);
+  Object.assign(header, historyOf(own, 1));
   if (header.hasVolumes) header.volumes = { held: ["v"], absent: [], lost: [] };
   const part: IndexPart =
     step === "missing"
@@ -67,7 +70,11 @@ describe.each([
     ["replaces both once it succeeds", [100, "missing", 100], "f=3"],
     ["replaces an incomplete one", ["missing", "missing"], "f=2"],
     ["keeps the last one before a volume was emptied", [100, 100, 0, 0], "f=4 f.replaced=2"],
-    ["keeps one with twice its data, until that is back", [100, 50, 50, 51], "f=4"],
+    [
+      "keeps one with twice its data, also after new growth",
+      [100, 50, 100, 900],
+      "f=4 f.replaced=1",
+    ],
     ["keeps one whose files were replaced", [100, "900@1", "900@1"], "f=3 f.replaced=1"],
     ["keeps one with volumes", [100, "bare", "bare"], "f=3 f.replaced=1"],
     ["replaces one without volumes", ["bare", 100], "f=2"],

@@ -5,7 +5,7 @@ import { FORMAT } from "../migrations/format.ts";
 import { rounds, seed, seeded } from "../testing/seed.ts";
 import { AgeMeter } from "./ages.ts";
 import { contentsOf } from "./contents.ts";
-import { hasSameParts, type Stored, selectObsolete, successionOf } from "./retention.ts";
+import { hasSameParts, historyOf, type Stored, selectObsolete } from "./retention.ts";
 import type { BackupHeader, SavedVolume } from "./state.ts";
 
 const DAY = 86_400_000;
@@ -76,7 +76,11 @@ class History {
   }
 
   #grow(name: string): void {
-    const grown = Array.from(this.#volumes.get(name)!, ([born, size]) => [born, size + 9] as const);
+    const more = this.#pick([9, 1e6]);
+    const grown = Array.from(
+      this.#volumes.get(name)!,
+      ([born, size]) => [born, size + more] as const,
+    );
     this.#volumes.set(name, new Map([...grown, ...this.#newFiles()]));
   }
 
@@ -109,7 +113,7 @@ class History {
       hasVolumes: true,
       volumes: { held: [...this.#volumes.keys()], absent: [], lost: [] },
       namespaceUids: [...this.#namespaces],
-      succession: successionOf(others, this.#keep),
+      ...historyOf(others, this.#keep),
     } as unknown as BackupHeader;
     const index = Array.from(this.#volumes, ([name, files]) => recordOf(name, files));
     const stored = { ...contentsOf({ header, index }), name: `${this.#all.length}` };
@@ -137,8 +141,12 @@ class History {
     }
     for (const [name, files] of deleted.volumes) {
       if (files.size === 0 || !this.#isProtected(({ volumes }) => volumes.has(name))) continue;
+      const next = this.#all[this.#all.indexOf(deleted) + 1]!;
+      // What a file gains after it was cut short is not its earlier content.
       const covers = ({ time, volumes }: Backup): boolean =>
-        time > deleted.time && hasMostOf(volumes.get(name), files);
+        time > deleted.time &&
+        hasMostOf(next.volumes.get(name), files) &&
+        hasMostOf(volumes.get(name), files);
       if (later.some(covers)) continue;
       const state = this.#volumes.has(name) ? "wiped" : "deleted";
       const others = later.filter(({ volumes }) => volumes.get(name)?.size);
@@ -150,7 +158,6 @@ class History {
         )
       )
         this.broken.add(`the largest backup of a ${state} volume is lost`);
-      const next = this.#all[this.#all.indexOf(deleted) + 1]!;
       const isFirst = !before.some(({ time, volumes }) => time < deleted.time && volumes.has(name));
       if (isFirst && this.#now - next.time < PERIOD)
         this.broken.add(`the backup before a ${state} volume's first loss is lost`);

@@ -5,7 +5,7 @@ import { refersTo } from "../cluster/images/needed.ts";
 import { FORMAT } from "../migrations/format.ts";
 import { survivingPart } from "./ages.ts";
 import type { Contents } from "./contents.ts";
-import type { BackupHeader, SavedVolume } from "./state.ts";
+import type { BackupHeader, History, SavedVolume } from "./state.ts";
 
 export type Stored = Contents & { name: string };
 
@@ -38,16 +38,41 @@ function successorTime(old: Contents, all: readonly Contents[]): number {
 }
 
 /**
- * For the header of the next backup: the successors' times that its prune could delete.
+ * By `takenAt`, the volumes that had lost a backup's data at the next one. That is final: a file
+ * that was cut short and has grown again only looks as it did.
+ *
+ * @param all newest first
+ */
+function lossesAmong(all: readonly Contents[]): Map<string, Set<string>> {
+  const losses = new Map<string, Set<string>>();
+  const add = (takenAt: string, name: string) => losses.getOrInsert(takenAt, new Set()).add(name);
+  const next = new Map<string, Copy>();
+  for (const { header, volumes = [] } of all) {
+    for (const [takenAt, names] of Object.entries(header.losses ?? {}))
+      for (const name of names) add(takenAt, name);
+    for (const [name, copy] of volumes) {
+      if (copy.size !== 0 && !covers(next.get(name) ?? copy, copy)) add(header.takenAt, name);
+      next.set(name, copy);
+    }
+  }
+  return losses;
+}
+
+/**
+ * For the header of the next backup: what is known only from backups that its prune may delete.
  * @param existing the same cluster's, newest first
  */
-export const successionOf = (existing: readonly Contents[], keep: number): Record<string, number> =>
-  Object.fromEntries(
-    existing
-      .slice(keep)
-      .map((old) => [old.header.takenAt, successorTime(old, existing)] as const)
-      .filter(([, time]) => Number.isFinite(time)),
-  );
+export function historyOf(existing: readonly Contents[], keep: number): History {
+  const history: History = { succession: {}, losses: {} };
+  const losses = lossesAmong(existing);
+  for (const old of existing.slice(keep)) {
+    const { takenAt } = old.header;
+    const time = successorTime(old, existing);
+    if (Number.isFinite(time)) history.succession[takenAt] = time;
+    if (losses.has(takenAt)) history.losses[takenAt] = [...losses.get(takenAt)!];
+  }
+  return history;
+}
 
 /** The backups that a new one may replace, newest first. */
 interface Series {
@@ -55,18 +80,20 @@ interface Series {
   others: readonly Stored[];
   /** Those that stay in any case. */
   counted: ReadonlySet<Stored>;
+  losses: ReturnType<typeof lossesAmong>;
   /** Whether its successor is younger than REGRET_PERIOD. */
   isRecent(old: Stored): boolean;
 }
 
 /** The last backup of each state of a volume that it has lost. */
-function lostStates(name: string, { newest, others, counted, isRecent }: Series): Stored[] {
+function lostStates(name: string, { newest, others, counted, losses, isRecent }: Series): Stored[] {
   const later = [newest.volumes?.get(name)];
   const lost: Stored[] = [];
   for (const old of others) {
     const copy = old.volumes?.get(name);
     if (!copy || copy.size === 0) continue;
-    const isLost = !later.some((each) => covers(each, copy));
+    const isLost =
+      losses.get(old.header.takenAt)?.has(name) || !later.some((each) => covers(each, copy));
     if (isLost) lost.push(old);
     if (isLost || counted.has(old)) later.push(copy);
   }
@@ -173,6 +200,7 @@ export function selectObsolete(
     newest,
     others: comparable,
     counted: new Set(comparable).difference(new Set(surplus)),
+    losses: lossesAmong([newest, ...others]),
     isRecent: (old) => successorTime(old, [newest, ...others]) > since,
   });
   const names = new Set(surplus.map(({ name }) => name));

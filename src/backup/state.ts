@@ -12,8 +12,16 @@ export interface Inventory {
   absent: string[];
 }
 
+/** What retention.ts knows of the earlier backups beside a new one, by their `takenAt`. */
+export interface History {
+  /** When the next was taken, in milliseconds since the epoch. */
+  succession: Record<string, number>;
+  /** The volumes that had lost its data by then. */
+  losses: Record<string, string[]>;
+}
+
 /** The first part. */
-export interface BackupHeader {
+export interface BackupHeader extends Partial<History> {
   type: "header";
   /** The version of kubun that read the state. */
   version: string;
@@ -36,8 +44,6 @@ export interface BackupHeader {
   volumes?: (Inventory & { lost: string[] }) | undefined;
   /** Those that are not being deleted. Absent before format 5. */
   namespaceUids?: [name: string, uid: string][];
-  /** By the `takenAt` of earlier backups beside this one, when the next was taken. See retention.ts. */
-  succession?: Record<string, number> | undefined;
   /** By ID and by normalized name. */
   images?: Inventory | undefined;
 }

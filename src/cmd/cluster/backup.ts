@@ -2,12 +2,12 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { encodeArchive } from "../../backup/archive.ts";
 import { leavingRoom } from "../../backup/disk-room.ts";
-import { nextBackupName, openLocation } from "../../backup/location.ts";
+import { listIfAllowed, nextBackupName, openLocation } from "../../backup/location.ts";
 import { readFamily, writeNamedBackup } from "../../backup/named-file.ts";
 import { guardPauses } from "../../backup/pause.ts";
 import { pruneBackups, readSeries } from "../../backup/prune.ts";
 import { readRestorableState } from "../../backup/read-state.ts";
-import { type Stored, successionOf } from "../../backup/retention.ts";
+import { historyOf, type Stored } from "../../backup/retention.ts";
 import type { BackupPart } from "../../backup/state.ts";
 import { Summary } from "../../backup/summary.ts";
 import { type IncompleteBackup, readIncompleteBackup } from "../../cluster/health/backups.ts";
@@ -103,10 +103,8 @@ export default command({
     const { volumes, images } = values;
     const read = (earlier: readonly Stored[]): AsyncGenerator<BackupPart> => {
       const own = earlier.filter(({ header }) => header.cluster.id === cluster.id);
-      const succession = successionOf(own, Math.max(values.keep, 1));
-      return summary.count(
-        readRestorableState(dir, cluster, { volumes, images, succession, note }),
-      );
+      const history = historyOf(own, Math.max(values.keep, 1));
+      return summary.count(readRestorableState(dir, cluster, { volumes, images, history, note }));
     };
     let file = "on standard output";
     if (target === "-") {
@@ -118,11 +116,13 @@ export default command({
       const name = given ?? (await nextBackupName(location, cluster));
       const directory = dirname(location.displayPath(name));
       const findEarlier = async (): Promise<Stored[]> => {
-        if (given) return await readFamily(location, name);
-        return values.keep > 0 ? await readSeries(location, await location.list(), cluster) : [];
+        if (given) return (await location.head(name, 1)) ? await readFamily(location, name) : [];
+        if (values.keep === 0) return [];
+        return await readSeries(location, await listIfAllowed(location), cluster);
       };
-      // Without them, backups are only kept longer. Whatever deletes one reports the error.
-      const parts = read(await findEarlier().catch(() => []));
+      const earlier = findEarlier();
+      // A directory still gets its backup, but nothing may be deleted without this history.
+      const parts = read(await (given ? earlier : earlier.catch(() => [])));
       const content = interruptible(
         encodeArchive(isS3(target) ? parts : leavingRoom(parts, directory, dir.path)),
       );
@@ -132,6 +132,7 @@ export default command({
         given ? await writeNamedBackup(location, name, backup, note) : name,
       );
       process.stdout.write(`Saved ${summary.describe()} to ${file}\n`);
+      await earlier;
       if (values.keep > 0) await pruneBackups(location, cluster, name, values.keep, note);
     }
     for (const line of summary.backupNotes()) note(line);

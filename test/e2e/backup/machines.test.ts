@@ -123,6 +123,14 @@ describe.skipIf(lacks(...containers, ...postgres, "pgbench"))("a database on a w
   test(
     "fails a backup once its machine is lost, which leaves the good one and shows in status",
     async () => {
+      // The restore has given the first machine the database's image.
+      await two.sh(`mkdir tool; echo 'FROM kubun.dev/bun' >tool/Dockerfile; echo 'ENV A=1' >>tool/Dockerfile
+        kubun image build tool -t tool:1`);
+      await one.sh("kubectl create deployment tool --image tool:1 --replicas 0");
+      const listed = () => one.sh("kubectl get node two -o jsonpath={.status.images}");
+      await until("the node's list of images", async () => (await listed()).includes("tool:1"), {
+        productDelay: 60_000,
+      });
       await two[Symbol.asyncDispose]();
       await network.sh("ip link delete two || true");
       const checksum = await one.sh("cksum shop.backup");
@@ -130,7 +138,7 @@ describe.skipIf(lacks(...containers, ...postgres, "pgbench"))("a database on a w
         code: 1,
         stdout: expect.stringContaining("shop.backup.incomplete-"),
         stderr: expect.stringMatching(
-          /the backup lacks 1 volume: pvc-.* \(node two.*, and 1 image: /,
+          /the backup lacks 1 volume: pvc-.* \(node two.*, and 1 image: \S*tool:1/,
         ),
       });
       expect(await one.sh("cksum shop.backup")).toBe(checksum);
