@@ -149,13 +149,14 @@ export type Warn = (warning: string) => void;
  * Explicit arguments take precedence.
  * @param inline a component configuration that is embedded in the ClusterSpec instead of a file
  * @param checksFields for a caller that does not translate values before they are parsed
+ * @param takenFlags those that the caller applies itself, so that no error lists them as refused
  */
 export async function expandConfig(
   c: ComponentFlags,
   args: readonly string[],
   inline: object | undefined,
   warn: Warn,
-  { checksFields = false } = {},
+  { checksFields = false, takenFlags = [] as readonly string[] } = {},
 ): Promise<string[]> {
   if (!c.config) return [...args];
   const { values, problems } = parse(c, args);
@@ -173,8 +174,12 @@ export async function expandConfig(
   );
   if (checksFields) problems.push(...fields.flatMap((field) => fieldProblems(field, read, table)));
   // Without other problems, the refusals are left to `resolveArguments`.
-  if (problems.length > 0)
-    checkFlags([...problems, ...refusalsIn(c, { ...Object.fromEntries(fields), ...values })]);
+  if (problems.length > 0) {
+    const given = [...fields, ...Object.entries(values)].filter(
+      ([name]) => !takenFlags.includes(name),
+    );
+    checkFlags([...problems, ...refusalsIn(c, Object.fromEntries(given))]);
+  }
   return [
     ...fields.map((field) => field.join("=")),
     ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0])),

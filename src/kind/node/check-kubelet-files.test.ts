@@ -63,10 +63,13 @@ test.each([
   ["config", "a: [", "config.yaml"],
   ["config", "imageGCLowThresholdPercent: 101", "image-gc-low-threshold"],
   ["flags", "KUBELET_KUBEADM_ARGS=--no-such-flag", "no-such-flag"],
+  ["extra", "KUBELET_EXTRA_ARGS=--max-podz=5", "max-podz"],
   ["extra", "KUBELET_EXTRA_ARGS=--healthz-port=x", "healthz-port"],
 ] as const)("the kubelet's %s is refused with %s", async (file, line, named) => {
   const [problem] = await problemsWith(file, line);
-  expect(problem).toStartWith("/var/lib/kubelet/config.yaml or the kubelet's flags: ");
+  expect(problem).toMatch(/ in \/var\/lib\/kubelet\/config\.yaml, .* or \/etc\/default\/kubelet /);
+  // kubeadm's own flags are not to blame.
+  expect(problem).not.toContain("not supported");
   expect(problem).toContain(named);
   expect(problem).toMatch(/correct it in '.*hosts exec .*n1 -- sh'$/);
 });

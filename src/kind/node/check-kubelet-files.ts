@@ -8,15 +8,14 @@ import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { type NodeHome, nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { kubeletDir } from "../../cluster/node/paths.ts";
-import { kubeletFlags } from "../../components/kubelet/flags.ts";
-import { expandConfig } from "../../components/model/arguments.ts";
 import { readText } from "../../platform/files.ts";
-import { Arguments, flagOf } from "../kubeadm/command-line.ts";
+import { flagOf } from "../kubeadm/command-line.ts";
 import { editedFiles } from "../kubeadm/generated-files.ts";
 import { EXTRA_ARGS_FILE } from "../kubeadm/node.ts";
 import {
   CONFIG_FILE,
   describeFileError,
+  expandFlags,
   flagsInFiles,
   NODE_KUBELET_DIR,
   takeNodeFlags,
@@ -43,7 +42,7 @@ async function checkFiles(home: NodeHome, cluster: ClusterFile): Promise<void> {
   const config = join(rootDir, CONFIG_FILE);
   // A deleted or empty file is generated again too.
   if (readText(config)) flags.unshift(`config=${config}`);
-  const args = new Arguments(await expandConfig(kubeletFlags, flags, undefined, () => {}));
+  const args = await expandFlags(flags, () => {});
   takeNodeFlags(args);
   await checkKubeletArguments([{ kubeletArgs: args.rest }], cluster);
 }

@@ -1,8 +1,10 @@
 // Reads the kubelet's arguments from the files of a kind cluster's node.
 import { join } from "node:path";
-import { withoutFieldInErrors } from "../../components/model/arguments.ts";
+import { kubeletFlags } from "../../components/kubelet/flags.ts";
+import { expandConfig, type Warn, withoutFieldInErrors } from "../../components/model/arguments.ts";
 import { readText } from "../../platform/files.ts";
-import { type Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
+import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
+import { EXTRA_ARGS_FILE } from "../kubeadm/node.ts";
 
 export const NODE_KUBELET_DIR = "/var/lib/kubelet";
 export const CONFIG_FILE = "config.yaml";
@@ -34,6 +36,24 @@ const FIXED_FLAGS = [
 
 export type FixedFlag = (typeof FIXED_FLAGS)[number];
 
+/** Those of `takeNodeFlags`. */
+const NODE_FLAGS = [
+  ...FIXED_FLAGS,
+  "v",
+  "address",
+  "client-ca-file",
+  "healthz-bind-address",
+  "healthz-port",
+  "read-only-port",
+  "cluster-domain",
+];
+
+/** Replaces `config` among the flags by the fields of its file. */
+export const expandFlags = async (flags: readonly string[], warn: Warn): Promise<Arguments> =>
+  new Arguments(
+    await expandConfig(kubeletFlags, flags, undefined, warn, { takenFlags: NODE_FLAGS }),
+  );
+
 /** Takes the flags that the node applies itself, and leaves those of the kubelet's options. */
 export const takeNodeFlags = (args: Arguments) => ({
   fixed: new Map(FIXED_FLAGS.map((flag) => [flag, args.take(flag)])),
@@ -56,5 +76,6 @@ export function describeFileError(error: Error, rootDir: string, shownDir: strin
     const field = new RegExp(`^${flag.replaceAll("-", "")}(?=:)`, "im").exec(readText(file) ?? "");
     return field ? `${text} (${field[0]})` : text;
   });
-  return `${file} or the kubelet's flags: ${problem}`.replaceAll(rootDir, shownDir);
+  const files = `${file}, ${FLAGS_FILE} beside it or ${EXTRA_ARGS_FILE}`;
+  return `the kubelet's settings in ${files} are invalid: ${problem}`.replaceAll(rootDir, shownDir);
 }

@@ -10,15 +10,14 @@ import { loadKubeconfig } from "../../client/kubeconfig.ts";
 import { hasIPv6 } from "../../cluster/model/dual-stack.ts";
 import type { NodeSettings } from "../../cluster/model/node-settings.ts";
 import type { NodeCredentials } from "../../cluster/node/credentials.ts";
-import { configureKubelet, kubeletFlags } from "../../components/kubelet/flags.ts";
+import { configureKubelet } from "../../components/kubelet/flags.ts";
 import { type KubeletRun, openKubelet } from "../../components/kubelet/open.ts";
-import { expandConfig } from "../../components/model/arguments.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { readPemFile } from "../../components/model/flag-file.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { readText } from "../../platform/files.ts";
 import { logger, setLoggerVerbosity } from "../../platform/log.ts";
-import { Arguments } from "../kubeadm/command-line.ts";
+import type { Arguments } from "../kubeadm/command-line.ts";
 import { pkiNodeFile } from "../kubeadm/credentials.ts";
 import { kubeletConfiguration } from "../kubeadm/documents.ts";
 import { type NodeFile, writeGeneratedFiles } from "../kubeadm/generated-files.ts";
@@ -28,6 +27,7 @@ import { Patches } from "../kubeadm/patches.ts";
 import {
   CONFIG_FILE,
   describeFileError,
+  expandFlags,
   type FixedFlag,
   FLAGS_FILE,
   flagsInFiles,
@@ -163,7 +163,7 @@ export class KubeletFiles {
     if (this.#options.hasOwnRoot && existsSync(DROP_IN_DIR))
       for (const name of readdirSync(DROP_IN_DIR))
         warn(`${DROP_IN_DIR}/${name} does not configure this kubelet: use ${EXTRA_ARGS_FILE}`);
-    return new Arguments(await expandConfig(kubeletFlags, flags, undefined, warn));
+    return expandFlags(flags, warn);
   }
 
   /** The node's own client follows renewals and fails over, so it serves an unchanged file. */

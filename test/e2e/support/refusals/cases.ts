@@ -100,7 +100,7 @@ const kubeletFile = (name: string, path: string, line: string): Case => ({
   fault: `${IN_NODE} sh -c 'echo "${line}" >>${path}'`,
   isEarly: true,
   startsAnyway: true,
-  refusal: /config\.yaml or the kubelet's flags: .*max-?pods/i,
+  refusal: /the kubelet's settings in .* are invalid: .*max-?pods/i,
   remedy: {
     words: [
       /correct it in '\S*kubun hosts exec .*dev-control-plane/,
