@@ -229,13 +229,18 @@ const envOf = (count: number) =>
 const applied = { managedFields: [{ operation: "Apply", apiVersion: V2 }] };
 
 /** What server-side apply converts back, after it has removed the annotations that `after` lacks. */
-function afterRemoval(before: object, after: object, prunedMetadata: object = applied): unknown {
-  const merged = convertedTo(sites, objectOf(V2, before, applied), V1);
-  const pruned = convertedTo(sites, objectOf(V2, after, prunedMetadata), V1);
+function afterRemoval(
+  before: object,
+  after: object,
+  prunedMetadata: object = applied,
+  of = sites,
+): unknown {
+  const merged = convertedTo(of, objectOf(V2, before, applied), V1);
+  const pruned = convertedTo(of, objectOf(V2, after, prunedMetadata), V1);
   const kept = Object.entries(merged.metadata.annotations!).filter(
     ([key]) => key in pruned.metadata.annotations!,
   );
-  return convertedTo(sites, objectOf(V1, {}, { annotations: Object.fromEntries(kept) }), V2).spec;
+  return convertedTo(of, objectOf(V1, {}, { annotations: Object.fromEntries(kept) }), V2).spec;
 }
 
 test("server-side apply removes one hidden field, or is refused if there are too many", () => {
@@ -245,6 +250,14 @@ test("server-side apply removes one hidden field, or is refused if there are too
   });
   expect(afterRemoval({ env: envOf(8000) }, { env: envOf(8000) })).toEqual({ env: envOf(8000) });
   expect(() => afterRemoval({ env: envOf(8000) }, { env: envOf(7999) })).toThrow("use a patch");
+});
+
+test("no default takes the place of a hidden field that server-side apply has dropped", () => {
+  const mode = z.string().default("standard");
+  const empty = () => ({});
+  const of = versioned(z.object({}), z.object({ a: mode, b: mode }), empty, empty);
+  for (const b of ["standard", "fast"])
+    expect(afterRemoval({ a: "fast", b }, { b }, applied, of)).toEqual({ b });
 });
 
 test("an apply is refused if it has lost a field or an item that its manager still has", () => {

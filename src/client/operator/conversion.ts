@@ -10,7 +10,15 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import { type Convert, type Version, versionsOf } from "../custom-resource.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
-import { annotationsFor, isKeyOf, type Loss, lossesOf, savedLosses, sizeOf } from "./losses.ts";
+import {
+  annotationsFor,
+  isKeyOf,
+  type Loss,
+  lossesOf,
+  savedLosses,
+  sizeOf,
+  withoutDroppedDefaults,
+} from "./losses.ts";
 import { commonPart, completed, withEmptied } from "./partial-objects.ts";
 import { HiddenPartError, type Judge, restored } from "./restore.ts";
 import { asJson, type Content, problemsOf, pruned, withDefaults } from "./schema-fit.ts";
@@ -227,9 +235,11 @@ export function convertedTo(of: Collection, object: Resource, apiVersion: string
         Object.entries(annotations).filter(([key]) => !isKeyOf(key, to) && !isKeyOf(key, from)),
       );
       const room = isAppliedAs(object, from) ? MAX_ANNOTATIONS_BYTES - sizeOf(others) : undefined;
-      annotations = { ...others, ...annotationsFor(losses, from, room) };
+      const { spec } = result;
+      const lacksDefaults = !deepEqual(withDefaults({ spec }, from.schema).spec, spec);
+      result = withContent(result, withoutDroppedDefaults(content, annotations, to) as Content, to);
+      annotations = { ...others, ...annotationsFor(losses, from, room, lacksDefaults) };
       allLosses.push(losses);
-      result = withContent(result, content, to);
     } catch (cause) {
       const isOfEdit = cause instanceof HiddenPartError;
       const reason = isOfEdit ? cause.message : cause;

@@ -76,10 +76,12 @@ function filtered(
   value: unknown,
   schema: Schema,
   path: readonly string[],
-  keeps: (path: readonly string[]) => boolean,
+  keeps: (path: readonly string[], isDefault: boolean) => boolean,
 ): unknown {
   const member = (each: unknown, name: string, inner: Schema): unknown[] =>
-    keeps([...path, name]) ? [filtered(each, inner, [...path, name], keeps)] : [];
+    keeps([...path, name], deepEqual(each, inner?.default))
+      ? [filtered(each, inner, [...path, name], keeps)]
+      : [];
   if (isObject(value))
     return Object.fromEntries(
       Object.entries(value).flatMap(([name, each]) =>
@@ -119,13 +121,16 @@ function witnessesFor(losses: readonly Loss[], version: Version, room: number): 
 /**
  * The annotations that keep the losses. Their text does not depend on the order of fields.
  * @param room if they need witnesses, how many bytes are left for annotations
+ * @param lacksDefaults whether apply may have dropped a field that has a default. The way back then
+ *   needs the annotations even if nothing else is lost.
  */
 export function annotationsFor(
   losses: readonly Loss[],
   version: Version,
-  room?: number,
+  room: number | undefined,
+  lacksDefaults: boolean,
 ): Annotations {
-  if (losses.length === 0) return {};
+  if (losses.length === 0 && !(lacksDefaults && room !== undefined)) return {};
   const defined = losses.map(({ value, ...rest }) =>
     value === undefined ? rest : { ...rest, value },
   );
@@ -181,4 +186,19 @@ export function savedLosses(annotations: Annotations, version: Version): Loss[] 
       ...loss,
       value: filtered(loss.value, schemaAt(version, loss.path), loss.path, keeps),
     }));
+}
+
+/** A default in place of a field that apply has dropped would make the API server keep its value. */
+export function withoutDroppedDefaults(
+  content: unknown,
+  annotations: Annotations,
+  version: Version,
+): unknown {
+  const { [witnessesKeyOf(version)]: forAll, ...unwitnessed } = annotations;
+  if (forAll !== "") return content;
+  const all = witnessesFor(savedLosses(unwitnessed, version), version, Number.POSITIVE_INFINITY);
+  return filtered(content, version.schema, [], (path, isDefault) => {
+    const key = isDefault && witnessOf(version, path);
+    return !key || !Object.hasOwn(all, key) || Object.hasOwn(annotations, key);
+  });
 }
