@@ -175,6 +175,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       ...restartProblems(s.cluster),
       ...serviceProblems(),
       ...findingProblems(components),
+      ...findingProblems([{ node: "this machine", findings: s.firewall?.findings ?? [] }]),
       ...problems,
       // Only this process may be able to read the firewall.
       ...(isFailing ? await firewallProblems(s.cluster) : []),

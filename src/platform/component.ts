@@ -51,6 +51,7 @@ export interface ComponentFinding {
     | "PodStartFailing"
     | "UpstreamDnsFailing"
     | "EditIgnored"
+    | "FirewallConflict"
     | "ProxyPortInUse"
     | "NodePortsUnserved"
     | "TierMissing";

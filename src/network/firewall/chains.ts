@@ -150,6 +150,15 @@ function policyIndex({ rules }: FirewallChain): number {
 export const dropsByDefault = (chain: FirewallChain): boolean =>
   chain.hasDropPolicy || policyIndex(chain) >= 0;
 
+/**
+ * Whether a rule that would close the chain has a denial behind it. The accept rules must follow that
+ * denial, so the rule refuses the cluster's traffic.
+ */
+export function closesEarly(chain: FirewallChain): boolean {
+  const index = policyIndex(chain);
+  return chain.rules.slice(0, index < 0 ? undefined : index).some((r) => r.blocksRest);
+}
+
 export interface Change {
   remove: FirewallRule[];
   add: Match[];

@@ -1,5 +1,12 @@
 import { describe, expect, test } from "bun:test";
-import { type FirewallChain, MARKED, planChange, planChangeWithPruning, sentTo } from "./chains.ts";
+import {
+  closesEarly,
+  type FirewallChain,
+  MARKED,
+  planChange,
+  planChangeWithPruning,
+  sentTo,
+} from "./chains.ts";
 import { iptablesCommands, parseChains } from "./legacy.ts";
 import {
   chainsOf,
@@ -211,6 +218,15 @@ test("rules of nftables go before the first that refuses all, and are found agai
     "delete rule ip filter FORWARD handle 20",
     "delete rule ip filter FORWARD handle 21",
   ]);
+});
+
+test.each([
+  ["-p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP", true],
+  ["-s 10.0.0.5/32 -j DROP\n-A INPUT -p udp -j REJECT", false],
+  ["-j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
+  ["-s 10.0.0.5/32 -j DROP", false],
+])("a closing rule that a denial follows is reported: %j", (rules, isReported) => {
+  expect(closesEarly(parseChains(`-P INPUT DROP\n-A INPUT ${rules}`, TAG)[0]!)).toBe(isReported);
 });
 
 const match = (left: object, right: unknown, op = "==") => ({ match: { op, left, right } });

@@ -7,6 +7,7 @@ import { which } from "../../platform/runtime/which.ts";
 import { lacksNftables } from "../nft.ts";
 import {
   type Change,
+  closesEarly,
   dropsByDefault,
   type FirewallChain,
   isCidr,
@@ -55,6 +56,8 @@ export class Firewall {
   readonly #firewalld: Firewalld;
   /** The first input chain that drops by default, as of the last `allowOnly`. */
   droppingInput: string | undefined;
+  /** The chains for which `closesEarly` holds, as of the last `allowOnly`. */
+  closedEarly: string[] = [];
 
   /** `tag` is the rules' comment. `prefix` precedes each command, such as `ip netns exec NAME`. */
   constructor(tag: string, prefix: readonly string[] = []) {
@@ -78,8 +81,10 @@ export class Firewall {
   async allowOnly(peers: readonly string[], whereOwned = peers): Promise<string[]> {
     await this.#pruneFirewalld(whereOwned);
     this.droppingInput = undefined;
+    this.closedEarly = [];
     return this.#change((chain, name) => {
       if (chain.hook === "input" && dropsByDefault(chain)) this.droppingInput ??= name;
+      if (peers.length > 0 && closesEarly(chain)) this.closedEarly.push(name);
       return planChangeWithPruning(chain, peers);
     }, whereOwned);
   }

@@ -1,7 +1,7 @@
 // Restores a cluster's firewall rules and network settings, which other programs may reset at any
 // time.
 
-import type { Component } from "../../platform/component.ts";
+import type { Component, ComponentFinding } from "../../platform/component.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
@@ -23,6 +23,8 @@ const SYNC_PERIOD = 10_000;
 /** The arguments of `Firewall.allowOnly`. */
 type Peers = () => { peers: readonly string[]; whereOwned?: readonly string[] };
 
+type SyncedFirewall = Pick<Firewall, "generation" | "allowOnly"> & { closedEarly?: string[] };
+
 export interface FirewallReconcilerOptions {
   /**
    * Restores network settings that other programs have changed, and returns their names. Called in
@@ -36,7 +38,7 @@ export interface FirewallReconcilerOptions {
   /** Called after each successful sync. */
   onSynced?(): void;
   clock?: Clock;
-  firewall?: Pick<Firewall, "generation" | "allowOnly">;
+  firewall?: SyncedFirewall;
 }
 
 export class FirewallReconciler implements Component {
@@ -46,7 +48,7 @@ export class FirewallReconciler implements Component {
     severity: "error",
     recovery: "The host firewall accepts cluster traffic again",
   });
-  readonly #firewall: Pick<Firewall, "generation" | "allowOnly">;
+  readonly #firewall: SyncedFirewall;
   readonly #peers: Peers;
   readonly #repair: () => string[] | Promise<string[]>;
   readonly #tables: FirewallReconcilerOptions["tables"];
@@ -84,6 +86,13 @@ export class FirewallReconciler implements Component {
 
   notReady(): string | undefined {
     return this.#lastError?.message;
+  }
+
+  get findings(): ComponentFinding[] {
+    return (this.#firewall.closedEarly ?? []).map((chain) => ({
+      code: "FirewallConflict",
+      detail: `the reject or drop without an address or port in ${chain}, because it is not the last there (move your later drop rules and jumps before it)`,
+    }));
   }
 
   /**
