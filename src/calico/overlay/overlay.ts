@@ -448,22 +448,24 @@ export class Overlay {
     return changes;
   }
 
-  #vxlanPools(family: Family): IpPool[] {
+  #poolsWith(mode: "vxlanMode" | "ipipMode", family: Family): IpPool[] {
     return this.#validPools().filter(
       ({ spec }) =>
-        isEncapsulationEnabled(spec.vxlanMode ?? "Never") &&
-        parseNetwork(spec.cidr).family === family,
+        isEncapsulationEnabled(spec[mode] ?? "Never") && parseNetwork(spec.cidr).family === family,
     );
   }
 
   /** The node stays ready, unless a pod may get an address from such a pool without asking. */
-  #reportFullPools(family: Family, error: Error, problems: string[]): void {
-    const pools = this.#vxlanPools(family);
+  #reportOnPools(pools: IpPool[], reason: string, message: string, problems: string[]): void {
     const allNodes = this.#informers.for(nodes).lister.list();
-    const message = `node ${this.#o.nodeName} has no VXLAN tunnel: ${error.message}`;
     for (const pool of pools)
-      this.#recorder.event(referenceTo(pool, ipPools), "Warning", "NoTunnelAddress", message);
+      this.#recorder.event(referenceTo(pool, ipPools), "Warning", reason, message);
     if (pools.some((pool) => isOpenToPods(pool, allNodes))) problems.push(message);
+  }
+
+  #reportFullPools(family: Family, error: Error, problems: string[]): void {
+    const message = `node ${this.#o.nodeName} has no VXLAN tunnel: ${error.message}`;
+    this.#reportOnPools(this.#poolsWith("vxlanMode", family), "NoTunnelAddress", message, problems);
   }
 
   /** Creates the VXLAN device with an address from the pool, and publishes it on the Node. */
@@ -476,7 +478,7 @@ export class Overlay {
       handle: `${names.handle}-${nodeName}`,
       type: family === "IPv4" ? "vxlanTunnelAddress" : "vxlanV6TunnelAddress",
       nodeLabels: this.#informers.for(nodes).lister.get(nodeName)?.metadata.labels ?? {},
-      pools: this.#vxlanPools(family),
+      pools: this.#poolsWith("vxlanMode", family),
       published: localHost.vtep?.address,
     });
     const [found] = await this.#ip.list<ListedDevice>("ip", [`address show dev ${links[family]}`]);
@@ -528,9 +530,8 @@ export class Overlay {
       `link set ${name} up`,
     ]);
     if (created!.failed === undefined) return name;
-    problems.push(
-      `the kernel has no IPIP devices (${created!.failed}), so packets to pools with ipipMode are not encapsulated: try 'modprobe ipip'`,
-    );
+    const message = `the kernel has no IPIP devices (${created!.failed}), so packets to pools with ipipMode are not encapsulated: try 'modprobe ipip'`;
+    this.#reportOnPools(this.#poolsWith("ipipMode", "IPv4"), "NoTunnelDevice", message, problems);
     return undefined;
   }
 

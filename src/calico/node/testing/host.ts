@@ -132,7 +132,11 @@ const left = await untilOutput(async () => {
     !now.annotations?.["projectcalico.org/IPv4VXLANTunnelAddr"];
   return isGone ? `${(await ipam.addressesOf("vxlan-tunnel-addr-n1")).length} addresses` : "";
 });
-// A VXLAN pool that has no address for the tunnel fails alone.
+// A pool whose tunnel lacks the kernel's module, or an address, fails alone.
+await api.create(ipPools, {
+  metadata: { name: "ipip" },
+  spec: { cidr: "10.10.0.0/26", ipipMode: "Always", assignmentMode: "Manual" },
+});
 const cidr = "10.9.0.0/26";
 await api.create(ipReservations, { metadata: { name: "all" }, spec: { reservedCIDRs: [cidr] } });
 await api.create(ipPools, {
@@ -142,6 +146,11 @@ await api.create(ipPools, {
 const fullPool = await untilOutput(async () => {
   const { items } = await resource(direct, events).list();
   return items.find(({ reason }) => reason === "NoTunnelAddress")?.note ?? "";
+});
+await untilTrue(async () => {
+  const { items } = await resource(direct, events).list();
+  const { stdout } = await run(["ip", "link", "show", "type", "ipip"]);
+  return stdout !== "" || items.some(({ reason }) => reason === "NoTunnelDevice");
 });
 probes.push(await probe("-felix-ready"));
 child.kill();
