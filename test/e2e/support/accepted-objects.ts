@@ -143,7 +143,11 @@ async function expectNewApplication(
 const LIVE_PERIOD = 5;
 /** Milliseconds. A longer pause would end BGP sessions, and count as a hang. */
 const MAX_PAUSE = 55_000;
-const KEEP_PAUSED_NODES = "--controller-manager-arg=node-monitor-grace-period=2m";
+/** Paused nodes stay ready, and find the pods that name no real node when they resume. */
+const pauseFlags = [
+  "--controller-manager-arg=node-monitor-grace-period=2m",
+  "--controller-manager-arg=controllers=*,-pod-garbage-collector-controller",
+];
 
 /**
  * Stops the nodes and the gateway, so that they sync once for many objects. Otherwise they sync
@@ -180,7 +184,7 @@ export async function testAcceptedObjects(flags: string[], defaultCases: number)
   await using cluster = await TestCluster.up([
     "--nodes=2",
     "--gateway-api",
-    KEEP_PAUSED_NODES,
+    ...pauseFlags,
     ...flags,
   ]);
   await buildBox(cluster);
