@@ -49,6 +49,11 @@ const skipsOnKindToo: readonly (readonly [message: RegExp, reason: string])[] = 
     /^Driver .*(does not|doesn't) (support|define)|block (mode|volumes|device)|^Skipping CSIInlineVolume|^Multiple generic ephemeral volumes/,
     "does not apply to the suite's storage driver",
   ],
+  [
+    /^volume type .* ephemeral|not valid for Block volume mode/,
+    "does not apply to its pattern's volumes",
+  ],
+  [/Snapshot controller metrics not found/, "needs a snapshot controller that serves metrics"],
 ];
 
 export const exceptions: readonly Exception[] = [
