@@ -98,6 +98,13 @@ const remotely = (address: string, listeners: readonly Listener[]): Listener[] =
     isRemote: true,
   }));
 
+/** For an address of a bridge without ports, which the runtime does not list among the machine's. */
+export const listenersOn = (ip: string, own: readonly Listener[]): Listener[] =>
+  remotely(
+    ip,
+    own.filter(({ address, yields }) => !address && !yields),
+  );
+
 const NODE_OWNERS = ["the kubelet", "kube-proxy", "the pod network"];
 
 /**

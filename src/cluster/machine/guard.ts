@@ -14,7 +14,7 @@ import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import { firstNodeAddress, guardTable, proxyTable } from "../model/node-layout.ts";
 import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isInClusterNamespaces, isRootless } from "../model/user.ts";
-import { claimListeners, listenersOf, nodeListeners } from "./cluster-listeners.ts";
+import { claimListeners, listenersOf, listenersOn, nodeListeners } from "./cluster-listeners.ts";
 import { originalSettings } from "./sysctls.ts";
 
 const NO_FIREWALL =
@@ -92,7 +92,8 @@ export async function installGuard(
   const settings = guardSettings(cluster, machine);
   const hostCidr = machine.hostCidr ?? cluster.worker?.settings.hostCidr;
   const others = hostCidr ? nodeListeners(hostCidr, settings.listeners) : [];
-  claimListeners(cluster, [...settings.listeners, ...others]);
+  const ofNode = settings.nodeAddresses.flatMap((ip) => listenersOn(ip, settings.listeners));
+  claimListeners(cluster, [...settings.listeners, ...ofNode, ...others]);
   if (isInClusterNamespaces()) return undefined;
   const hasNode = machine.networks.length > 0;
   const backend = await chooseBackend(cluster, settings.families, hasNode);
