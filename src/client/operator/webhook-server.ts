@@ -6,6 +6,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import type { Client } from "../client.ts";
 import { answerWebhook, type Installation } from "../installation.ts";
+import { CallsInFlight } from "./calls-in-flight.ts";
 import { CertificateKeeper } from "./certificate-keeper.ts";
 import type { Operator } from "./definition.ts";
 import { CERTIFICATE_DIRECTORY, WEBHOOK_PORT } from "./layout.ts";
@@ -34,6 +35,7 @@ class WebhookServer {
   readonly operators = new Set<object>();
   readonly keeper: CertificateKeeper;
   readonly #installation: Installation;
+  readonly #calls = new CallsInFlight();
   #listening: { server: Server; cert: string } | undefined;
 
   constructor(client: Client, installation: Installation) {
@@ -47,6 +49,7 @@ class WebhookServer {
 
   async close(): Promise<void> {
     await this.keeper[Symbol.asyncDispose]();
+    await this.#calls.end();
     this.#listening?.server.close();
     this.#listening?.server.closeAllConnections();
   }
@@ -63,6 +66,7 @@ class WebhookServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    this.#calls.add(response);
     try {
       const path = request.url!.split("?")[0]!;
       const answer = await answerWebhook(this.#installation, path, await bodyOf(request));
