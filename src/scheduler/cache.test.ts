@@ -24,3 +24,25 @@ test("assumed pods expire if their binding is never confirmed", () => {
     ["default/four", "default/two"],
   ]);
 });
+
+test.each([
+  ["a status update", { uid: "1", generation: 1 }, "1", true],
+  ["a resize", { uid: "1", generation: 2 }, "2", false],
+  ["a new pod of the same name", { uid: "2", generation: 1 }, "2", false],
+  ["an API server that counts no generations", { uid: "1" }, "2", false],
+])("a pod's usage is right after %s", (_, identity, cpu, isReused) => {
+  const cache = new Cache();
+  cache.setNode(node("a"));
+  const set = (metadata: object, cpu: string) => {
+    const bound = pod("one", { requests: { cpu }, spec: { nodeName: "a" } });
+    const next = { ...bound, metadata: { ...bound.metadata, ...metadata } };
+    cache.setPod(next);
+    const { info } = cache.placement("default/one")!;
+    expect(info.pod).toBe(next);
+    return info.usage;
+  };
+  const before = set({ uid: "1", generation: 1 }, "1");
+  const after = set(identity, cpu);
+  expect(after.nonzeroCpu).toBe(1000 * Number(cpu));
+  expect(after === before).toBe(isReused);
+});

@@ -11,7 +11,7 @@ import { Columns } from "./columns.ts";
 import type { FreedRoom } from "./freed-room.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { PodCounts } from "./pod-counts.ts";
-import { type PodFootprint, podFootprint, podKey } from "./pod-info.ts";
+import { nextFootprint, type PodFootprint, podKey } from "./pod-info.ts";
 
 export interface PlacedPod {
   info: PodFootprint;
@@ -108,7 +108,7 @@ export class Cache {
     if (podState && podState.info.pod === pod && !podState.isAssumed) return;
     if (podState) this.#removePod(podState);
     if (isTerminal(pod) || !pod.spec.nodeName) return;
-    this.#addPod(podFootprint(pod, this.columns), pod.spec.nodeName, false, true);
+    this.#addPod(nextFootprint(podState?.info, pod, this.columns), pod.spec.nodeName, false, true);
   }
 
   /** What the removal of a pod would free. */

@@ -71,6 +71,21 @@ export function podFootprint(pod: coreV1.Pod, columns: Columns): PodFootprint {
   };
 }
 
+/** Any change to a pod's spec, except its binding, increases its generation. */
+const haveFirstSpec = ({ metadata: a }: coreV1.Pod, { metadata: b }: coreV1.Pod): boolean =>
+  a.uid === b.uid && a.generation === 1 && b.generation === 1;
+
+/** The footprint of a pod's next state. Most updates are its binding, or of its status. */
+export function nextFootprint(
+  known: PodFootprint | undefined,
+  pod: coreV1.Pod,
+  columns: Columns,
+): PodFootprint {
+  if (!known || !haveFirstSpec(known.pod, pod)) return podFootprint(pod, columns);
+  const { key, priority, usage, bestEffort, ports, hasPvcs, affinityTerms } = known;
+  return { pod, key, priority, usage, bestEffort, ports, hasPvcs, affinityTerms };
+}
+
 export function podInfo(pod: coreV1.Pod, columns: Columns, profile: Profile): PodInfo {
   // This comes first, because it gives new resources their columns.
   const footprint = podFootprint(pod, columns);
