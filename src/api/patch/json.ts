@@ -9,7 +9,7 @@ interface Operation {
   op: string;
   path: string;
   from?: string;
-  value?: unknown;
+  value: unknown;
 }
 
 /** Upstream's limit on the operations in a patch. */
@@ -46,7 +46,8 @@ function readOperations(value: unknown): Operation[] {
     if (typeof o.op !== "string") throw malformed("Unexpected kind: unknown");
     if (typeof o.path !== "string")
       throw malformed(`${o.op} operation failed to decode path: missing value`);
-    return o as unknown as Operation;
+    // Contrary to RFC 6902, upstream takes a missing value as null.
+    return { value: null, ...o } as Operation;
   });
 }
 
@@ -213,7 +214,7 @@ const operations: Record<string, (root: Document, o: Operation) => void> = {
       );
     const found = read(root, o.path);
     // An absent member equals null.
-    if (!deepEqual(found === missing ? null : found, o.value ?? null))
+    if (!deepEqual(found === missing ? null : found, o.value))
       throw unprocessable(`testing value ${o.path} failed: test failed`);
   },
 };

@@ -216,3 +216,16 @@ test("a JSON patch replaces members that are not there, and tests nothing below 
     "missing path",
   );
 });
+
+test("a JSON patch's operation without a value sets null", () => {
+  const patch = [
+    { op: "replace", path: "/a" },
+    { op: "add", path: "/b" },
+    { op: "add", path: "/list/-" },
+  ];
+  expect(applyJsonPatch({ a: 1, list: [1] }, patch)).toStrictEqual({
+    a: null,
+    b: null,
+    list: [1, null],
+  });
+});

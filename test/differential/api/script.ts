@@ -223,8 +223,9 @@ export function requestOf(
         body: annotated(edited(extra, parts, null)),
       };
     case "jsonPatch": {
-      const body = parts.map(({ path, value }) => ({
-        op: value === undefined ? "remove" : "add",
+      // An operation may lack its value.
+      const body = parts.map(({ path, value }, i) => ({
+        op: value === undefined ? ["remove", "replace", "add"][i % 3] : "add",
         path: `/${path.join("/")}`,
         value,
       }));
