@@ -1,6 +1,7 @@
 // Which certificate each host gets from the `tls` entries of Ingresses. An entry reaches only the
 // hosts for which its own Ingress has a rule.
 import type * as networking from "../../api/gen/networking/v1.ts";
+import { wildcardOf } from "../model/hostnames.ts";
 import type { Certificate } from "../model/table.ts";
 import type { Snapshot } from "./model.ts";
 import { isProblem, resolveSecret } from "./references.ts";
@@ -8,9 +9,6 @@ import { isProblem, resolveSecret } from "./references.ts";
 /** The hosts of an Ingress's rules, with "" for every host. */
 export const hostsOf = ({ spec }: networking.Ingress): string[] =>
   spec?.rules?.length ? spec.rules.map(({ host = "" }) => host) : [""];
-
-/** *.example.com for app.example.com. */
-export const wildcardOf = (host: string): string => host.replace(/^[^.]+/, "*");
 
 const covers = (pattern: string, host: string): boolean =>
   pattern === "" || pattern === host || pattern === wildcardOf(host);
@@ -62,11 +60,19 @@ export class IngressCertificates {
       certificate: this.#resolve(ingress, entry),
     }));
     if (entries.length === 0) return;
-    const ruleHosts = hostsOf(ingress).filter((host) => host !== "");
+    const ruleHosts = [...new Set(hostsOf(ingress))].filter((host) => host !== "");
     for (const named of entries.flatMap(({ hosts }) => hosts))
       if (!ruleHosts.some((host) => covers(named, host))) this.#warnOfUnused(ingress, named);
     for (const host of ruleHosts) {
-      if (this.#tlsHosts.has(host)) continue;
+      if (this.#tlsHosts.has(host)) {
+        if (!this.byHost.get(host)?.length && entries.some((e) => e.certificate?.matchesHost(host)))
+          this.#warn(
+            ingress,
+            "UnusedCertificate",
+            `Using a self-signed certificate for ${host}: as in ingress-nginx, only the host's oldest Ingress with tls sets it`,
+          );
+        continue;
+      }
       this.#tlsHosts.add(host);
       // Only a wildcard certificate is valid for a wildcard host.
       const name = host.replace("*", "any-label");

@@ -3,6 +3,7 @@
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { keyOf } from "../../client/resources.ts";
 import { UnsupportedValue } from "../model/errors.ts";
+import { wildcardOf } from "../model/hostnames.ts";
 import { ingresses } from "../model/ownership.ts";
 import { percentEncode } from "../model/paths.ts";
 import type {
@@ -17,7 +18,7 @@ import type {
 import { compileTemplate } from "../model/template.ts";
 import { foreignAnnotations, isCanary } from "./annotations.ts";
 import { type ClosedHost, closedHosts } from "./closed-hosts.ts";
-import { hostsOf, IngressCertificates, wildcardOf } from "./ingress-certificates.ts";
+import { hostsOf, IngressCertificates } from "./ingress-certificates.ts";
 import {
   invalidRegexFallbackPath,
   literalPath,
@@ -266,17 +267,28 @@ export class IngressTable {
     const entry: Entry = { options, path: "/", backend };
     if (!useNginxDefaults) {
       if (filters.appRoot) this.#appRoots.getOrInsert(host, options);
-      if (backend) this.#defaults.getOrInsert(host, entry);
+      if (backend) this.#addDefault(host, entry);
     } else if (!rules?.length) {
       // There, the oldest Ingress without rules even replaces the path / of a rule without a host.
-      if (this.#defaults.getOrInsert(host, entry) === entry)
-        this.#paths.delete(pathId(host, ROOT, options));
+      if (this.#addDefault(host, entry)) this.#paths.delete(pathId(host, ROOT, options));
     } else if ((host === "" || this.#servers.getOrInsert(host, entry) !== entry) && backend) {
       const taker =
         host === "" ? "only an Ingress without rules" : "only the host's oldest Ingress";
       const message = `Ignoring the default backend for ${host || "*"}: as in ingress-nginx, ${taker} sets it`;
       this.warn(ingress, "PathConflict", message);
     }
+  }
+
+  /** Returns whether the entry is the host's first. */
+  #addDefault(host: string, entry: Entry): boolean {
+    const first = this.#defaults.getOrInsert(host, entry);
+    if (first !== entry)
+      this.warn(
+        entry.options.ingress,
+        "PathConflict",
+        `Ignoring the default backend for ${host || "*"}, which Ingress ${keyOf(first.options.ingress)} already sets`,
+      );
+    return first === entry;
   }
 
   /** Gives the remaining paths of each server to a path / or to another class's default backend. */

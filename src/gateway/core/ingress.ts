@@ -38,6 +38,13 @@ export function planIngresses(snapshot: Snapshot, plan: Plan): void {
   plan.frontendServices.push(ingressFrontendService);
   plan.frontends.push(
     { service, port: 80, tls: false, listeners, certificates: new Map() },
-    { service, port: 443, tls: true, listeners, certificates: table.certificates.byHost },
+    {
+      service,
+      port: 443,
+      tls: true,
+      listeners,
+      certificates: table.certificates.byHost,
+      singleLabelWildcard: true,
+    },
   );
 }

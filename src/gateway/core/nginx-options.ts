@@ -31,6 +31,15 @@ const noOpAnnotations = [
   "proxy-request-buffering",
 ];
 
+/** On an Ingress without rules, these would apply to every unknown host. */
+const redirectAnnotations = [
+  "app-root",
+  "force-ssl-redirect",
+  "permanent-redirect",
+  "rewrite-target",
+  "temporal-redirect",
+];
+
 export interface IngressOptions {
   readonly ingress: networking.Ingress;
   /** Whether the Ingress has an ingress-nginx class, and so gets that controller's defaults. */
@@ -71,6 +80,8 @@ export function readIngressOptions(
   const className = classNameOf(ingress) ?? "";
   const useNginxDefaults =
     className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
+  if (useNginxDefaults && !ingress.spec?.rules?.length)
+    reader.ignore(redirectAnnotations, "as in ingress-nginx, it needs an Ingress with rules");
   const paths = (ingress.spec?.rules ?? []).flatMap(({ http }) => http?.paths ?? []);
   const options = {
     ingress,

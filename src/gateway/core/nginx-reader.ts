@@ -21,7 +21,7 @@ export class AnnotationReader {
   /** All annotations of the Ingress that nothing has read. */
   readonly unhandledAnnotations: Record<string, string>;
   readonly hasNginxAnnotations: boolean;
-  readonly #annotations: Readonly<Record<string, string>>;
+  readonly #annotations: Record<string, string>;
   readonly #warn: (message: string) => void;
 
   constructor(
@@ -30,7 +30,7 @@ export class AnnotationReader {
   ) {
     this.unhandledAnnotations = { ...annotations };
     this.hasNginxAnnotations = Object.keys(annotations).some((key) => key.startsWith(NGINX_PREFIX));
-    this.#annotations = annotations;
+    this.#annotations = { ...annotations };
     this.#warn = warn;
   }
 
@@ -63,6 +63,15 @@ export class AnnotationReader {
       if (!(error instanceof UnsupportedValue)) throw error;
       return void this.#warn(`Ignoring ${error.message}`);
     }
+  }
+
+  /** Hides these annotations from later reads, with a warning for each that is set. */
+  ignore(names: readonly string[], reason: string): void {
+    for (const name of names) {
+      if (this.peek(name)) this.#warn(`Ignoring ${NGINX_PREFIX}${name}: ${reason}`);
+      delete this.#annotations[NGINX_PREFIX + name];
+    }
+    this.markHandled(...names);
   }
 
   markHandled(...names: readonly string[]): void {

@@ -126,13 +126,39 @@ describe("Ingress", () => {
     expect(
       planOf(objects).warnings.map(({ object, message }) => `${object.metadata.name}: ${message}`),
     ).toEqual([
-      "second: Ignoring annotations of other Ingress controllers: nginx.ingress.kubernetes.io/limit-rps",
+      "second: Ignoring annotations that kubun does not implement: nginx.ingress.kubernetes.io/limit-rps",
       "second: Ignoring x/, which Ingress default/first already defines",
       "second: Secret default/none not found; using a self-signed certificate",
       "second: Service default/gone not found",
       "second: Service default/out names localhost, which is local to the machine",
     ]);
     expect([routerOf(objects)("x/"), routerOf(objects)("x/gone")]).toEqual(["a", 503]);
+  });
+
+  test("what the class nginx leaves unused gets a warning", () => {
+    const ofNginx = (name: string, rules: string[], spec: networking.IngressSpec) =>
+      ingress(name, rules, { ingressClassName: "nginx", ...spec });
+    const catchAll = ofNginx("a", [], { defaultBackend: backend("a") });
+    catchAll.metadata.annotations = {
+      "nginx.ingress.kubernetes.io/permanent-redirect": "https://blog.test/",
+    };
+    const objects = {
+      adoptedClasses: ["nginx"],
+      secrets: [tlsSecret("x", certificateFor("x.test"))],
+      ingresses: [
+        catchAll,
+        ofNginx("b", [], { defaultBackend: backend("b") }),
+        ofNginx("c", ["x.test Prefix /c c"], { tls: [{}] }),
+        ofNginx("d", ["x.test Prefix /d d"], { tls: [{ secretName: "x" }] }),
+      ],
+    };
+    expect(
+      planOf(objects).warnings.map(({ object, message }) => `${object.metadata.name}: ${message}`),
+    ).toEqual([
+      "a: Ignoring nginx.ingress.kubernetes.io/permanent-redirect: as in ingress-nginx, it needs an Ingress with rules",
+      "b: Ignoring the default backend for *, which Ingress default/a already sets",
+      "d: Using a self-signed certificate for x.test: as in ingress-nginx, only the host's oldest Ingress with tls sets it",
+    ]);
   });
 
   test("a canary of another controller gets no requests, even if it is the older one", () => {

@@ -29,7 +29,7 @@ export function checkAnnotations(
   if (ignored.length > 0)
     warn(
       "UnsupportedAnnotation",
-      `Ignoring annotations of other Ingress controllers: ${ignored.join(", ")}`,
+      `Ignoring annotations that kubun does not implement: ${ignored.join(", ")}`,
     );
   if (unenforced.size === 0) return undefined;
   const unavailableReason = `the ${collection.kind} has access restrictions that kubun does not enforce: ${[...unenforced].join(", ")}`;

@@ -571,7 +571,7 @@ test("an invalid value is ignored with a warning, a snippet too, and buffer size
   };
   expect(warningsOf(only(annotations))).toEqual([
     'InvalidAnnotation: Ignoring nginx.ingress.kubernetes.io/proxy-read-timeout: "60s" is not a whole number',
-    "UnsupportedAnnotation: Ignoring annotations of other Ingress controllers: nginx.ingress.kubernetes.io/configuration-snippet",
+    "UnsupportedAnnotation: Ignoring annotations that kubun does not implement: nginx.ingress.kubernetes.io/configuration-snippet",
   ]);
 });
 

@@ -1,5 +1,5 @@
 // Finds the rule for a request. Pure.
-import { HostMap, specificity } from "../model/hostnames.ts";
+import { HostMap, specificity, wildcardOf } from "../model/hostnames.ts";
 import type {
   Certificate,
   Frontend,
@@ -122,23 +122,31 @@ interface RankedRule {
   readonly rank: number;
 }
 
+interface HostCertificates {
+  readonly certificates: readonly Certificate[];
+  /** Set if the pattern is a wildcard for one label. */
+  readonly wildcard: string | undefined;
+}
+
 /**
  * Routes for one frontend, or for several that share a host port. The most specific hostname wins.
  */
 export class Router {
   readonly #frontends: readonly HostMap<VirtualHost>[];
-  readonly #certificates: HostMap<readonly Certificate[]>;
+  readonly #certificates: HostMap<readonly HostCertificates[]>;
 
   constructor(frontends: readonly Frontend[]) {
     this.#frontends = frontends.map(
       ({ listeners }) =>
         new HostMap(new Map(listeners.map((l) => [l.hostname, new VirtualHost(l)]))),
     );
-    const certificates = new Map<string, readonly Certificate[]>();
+    const byPattern = new Map<string, HostCertificates[]>();
     for (const frontend of frontends)
-      for (const [hostname, more] of frontend.certificates)
-        certificates.set(hostname, [...(certificates.get(hostname) ?? []), ...more]);
-    this.#certificates = new HostMap(certificates);
+      for (const [pattern, certificates] of frontend.certificates) {
+        const wildcard = frontend.singleLabelWildcard && pattern[0] === "*" ? pattern : undefined;
+        byPattern.getOrInsert(pattern, []).push({ certificates, wildcard });
+      }
+    this.#certificates = new HostMap(byPattern);
   }
 
   /**
@@ -162,7 +170,12 @@ export class Router {
 
   /** @param serverName in lower case; "" if the client sent none */
   certificate(serverName: string): Certificate | undefined {
-    const candidates = this.#certificates.get(serverName);
+    const candidates = this.#certificates.find(serverName, (all) => {
+      const matching = all.filter(
+        ({ wildcard }) => !wildcard || wildcard === wildcardOf(serverName),
+      );
+      return matching.length > 0 ? matching.flatMap((each) => each.certificates) : undefined;
+    });
     return (
       (serverName && candidates?.find((certificate) => certificate.matchesHost(serverName))) ||
       candidates?.[0]

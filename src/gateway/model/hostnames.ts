@@ -4,6 +4,9 @@
 const covers = (pattern: string, other: string): boolean =>
   pattern === "" || pattern === other || (pattern[0] === "*" && other.endsWith(pattern.slice(1)));
 
+/** *.example.com for app.example.com. */
+export const wildcardOf = (host: string): string => host.replace(/^[^.]+/, "*");
+
 /** Whether some host matches both patterns. */
 export const intersects = (a: string, b: string): boolean => covers(a, b) || covers(b, a);
 

@@ -16,6 +16,8 @@ export interface Frontend {
   readonly listeners: readonly Listener[];
   /** By hostname pattern. */
   readonly certificates: ReadonlyMap<string, readonly Certificate[]>;
+  /** Whether the `*` in those patterns stands for one label, as in an Ingress. */
+  readonly singleLabelWildcard?: boolean;
 }
 
 export interface Certificate extends KeyPair {

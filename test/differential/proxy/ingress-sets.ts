@@ -7,7 +7,14 @@ export const NGINX = "nginx.ingress.kubernetes.io/";
 export const BACKENDS = 4;
 
 const ruleHosts = ["a.shop.test", "a.shop.test", "b.shop.test", "*.shop.test", "other.test", ""];
-export const requestHosts = ["a.shop.test", "b.shop.test", "c.shop.test", "other.test", "no.test"];
+export const requestHosts = [
+  "a.shop.test",
+  "b.shop.test",
+  "c.shop.test",
+  "x.c.shop.test",
+  "other.test",
+  "no.test",
+];
 
 /** The host that the certificate in each Secret is for. */
 export const secrets: Readonly<Record<string, string>> = {
@@ -37,8 +44,8 @@ export function randomIngress(name: string, className: string, random: Random): 
   const anyBackend = () => backend(`b${random.below(BACKENDS)}`);
   const hasRules = random.chance(0.9);
   const annotations = {
-    ...(hasRules && random.some(0.12, { "rewrite-target": target, "use-regex": "true" })),
-    ...(hasRules && random.some(0.1, { "app-root": `/${name}` })),
+    ...random.some(hasRules ? 0.12 : 0.4, { "rewrite-target": target, "use-regex": "true" }),
+    ...random.some(0.1, { "app-root": `/${name}` }),
     ...random.some(0.1, { "ssl-redirect": String(className !== "nginx") }),
     ...random.some(0.05, { "force-ssl-redirect": "true" }),
   };

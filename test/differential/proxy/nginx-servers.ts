@@ -19,8 +19,9 @@ interface Server {
   certificate?: string;
 }
 
+/** Those that redirect or rewrite, which an Ingress without rules cannot use. */
 const annotation = ({ ingress }: Location, name: string): string | undefined =>
-  ingress?.metadata.annotations?.[NGINX + name];
+  ingress?.spec?.rules && ingress.metadata.annotations?.[NGINX + name];
 const rewrites = (location: Location): boolean =>
   (annotation(location, "rewrite-target") ?? location.path) !== location.path;
 const isRegex = (location: Location): boolean =>
