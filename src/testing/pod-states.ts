@@ -26,9 +26,10 @@ export function impossibleStates(pod: core.Pod): string[] {
       state?.running && !spec.startupProbe && !started,
       `${spec.name} runs, has no startup probe, and has not started`,
     );
+    // Upstream reports a startup probe's success before the readiness that follows from it.
     never(
-      started && !spec.readinessProbe && !ready,
-      `${spec.name} has started, has no readiness probe, and is not ready`,
+      started && !spec.startupProbe && !spec.readinessProbe && !ready,
+      `${spec.name} has started, has no probe to wait for, and is not ready`,
     );
     never(
       (started || ready) && !state?.running,

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import type * as coordination from "../../../src/api/gen/coordination/v1.ts";
 import type * as core from "../../../src/api/gen/core/v1.ts";
 import { condition, isReady } from "../../../src/api/rules/conditions.ts";
-import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import { minorOf, parseKubernetesVersion } from "../../../src/api/version.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
 import { leases, nodes, pods, serviceAccounts } from "../../../src/client/resources.ts";
@@ -28,7 +28,7 @@ import {
 import { startApiServer } from "../../../src/testing/api-server.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { until } from "../../../src/testing/until.ts";
-import { upstreamProgram, versionsOf } from "../setup.ts";
+import { comparedVersion, upstreamProgram, versionsOf } from "../setup.ts";
 import { NODE_IP, type Side, startOurs, startUpstream } from "./kubelets.ts";
 import { EXIT_CODES } from "./recording-runtime.ts";
 
@@ -87,7 +87,8 @@ const all: Record<string, Case> = {
     }),
     flags: {
       "experimental-allocatable-ignore-eviction": "true",
-      "machine-id-file": "/nonexistent,DIR/id",
+      // Upstream's kubelet has dropped cAdvisor's flags.
+      ...(minorOf(comparedVersion) < 37 && { "machine-id-file": "/nonexistent,DIR/id" }),
     },
   },
   "--cloud-provider=external with --node-ip, and --manifest-url": {
