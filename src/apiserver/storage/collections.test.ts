@@ -99,3 +99,25 @@ test.each(["{", "null", "[]", "5", '{"metadata":"x"}'])(
     expect(seen).toEqual(["MODIFIED"]);
   },
 );
+
+test.each([
+  ["a generateName", (app: string, i: number) => `ns/${app}-7d9f-bcdf${i}`],
+  ["a generateName without a dash", (app: string, i: number) => `my-ns/${app}bcdf${i}`],
+  ["an ordinal", (app: string, i: number) => `ns/${app}-${i * 50}`],
+  ["one name in several namespaces", (app: string, i: number) => `${app}/web-${i}`],
+])("objects with %s share memory, also if two workloads are written in turn", async (_, keyOf) => {
+  using s = await startStorage();
+  const keys = [0, 1, 2].flatMap((i) => ["a", "b"].map((app) => ({ app, key: keyOf(app, i) })));
+  for (const fields of [["spec"], ["spec", "status"]]) {
+    for (const { app, key } of keys) {
+      const parts = Object.fromEntries(fields.map((field) => [field, { app }]));
+      await s.storage.waitForRevision(await s.store.put(key, { metadata: {}, ...parts }));
+    }
+  }
+  const objects = keys.map(({ key }) => s.watchCache.get(key)!.object as Record<string, unknown>);
+  for (const field of ["spec", "status"]) {
+    const parts = objects.map((object) => object[field]);
+    expect(parts).toEqual(keys.map(({ app }) => ({ app })));
+    expect(new Set(parts).size).toBe(2);
+  }
+});

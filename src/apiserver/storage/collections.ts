@@ -14,6 +14,7 @@ import { Entry } from "./entry.ts";
 import { HistoryBudget } from "./history-budget.ts";
 import type { IndexFunc } from "./indexes.ts";
 import { SnapshotEventBuffer } from "./joining.ts";
+import { Siblings } from "./siblings.ts";
 import { WatchCache } from "./watch-cache.ts";
 
 const log = logger("kube-apiserver");
@@ -60,6 +61,8 @@ export class Collections {
   >();
   /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
   readonly #inFlightWrites = new Map<string, Uint8Array>();
+  readonly #added = new Siblings();
+  readonly #modified = new Siblings();
   #loaded: Promise<number> | undefined;
   #lastEviction = 0;
 
@@ -198,14 +201,16 @@ export class Collections {
   /** Logs a value that cannot be decrypted or decoded, and returns undefined for it. */
   #decode(watchCache: WatchCache, key: string, kv: KeyValue): KubeObject | undefined {
     try {
-      // Share memory with the previous version, or with the previous object, which often has the
-      // same template.
+      // Share memory with the previous version, or with an object that may have the same template.
       const before = watchCache.get(key)?.object;
-      const object = this.#codec.decode(
-        kv,
-        before ?? watchCache.lastAddedObject,
-        watchCache.lastModifiedObject,
-      );
+      const sibling = (before ? this.#modified : this.#added).swap(watchCache, key);
+      const object = before
+        ? this.#codec.decode(kv, before, sibling ?? watchCache.lastModifiedObject)
+        : this.#codec.decode(
+            kv,
+            sibling ?? watchCache.lastAddedObject,
+            watchCache.lastModifiedObject,
+          );
       if (before) watchCache.lastModifiedObject = object;
       else watchCache.lastAddedObject = object;
       return object;
