@@ -245,14 +245,15 @@ test("a small store is not compressed, however much is written to it over time",
   expect(store.compressions).toBe(0);
 });
 
-test("values larger than a block are compressed only once they are old", () => {
+test("a value larger than a block has its own, which is not compressed again when it is old", () => {
   const store = new CompressedStore(smallLimits);
   for (let i = 0; i < 160; i++) store.put(`key-${i}`, "x".repeat(1001));
   store.tasks.runAll();
-  expect(store.compressions).toBe(0);
+  expect([store.compressions, store.blockCount]).toEqual([160, 160]);
   for (let i = 0; i < 160; i++) store.put(`key-${i}`, "y".repeat(1001));
   store.tasks.runAll();
-  expect([store.compressions, store.blockCount]).toEqual([160, 0]);
+  expect([store.compressions, store.decompressions]).toEqual([320, 0]);
+  expect(valuesOf(store.list())).toEqual(Array(160).fill("y".repeat(1001)));
 });
 
 test("incompressible values are only sampled, and compression resumes when the values change", () => {

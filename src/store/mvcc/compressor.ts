@@ -14,8 +14,8 @@ import { type Disk, SpilledBlocks } from "./spilled.ts";
 import type { Version } from "./types.ts";
 
 /**
- * A current value is compressed only from `minValueBytes` to `blockBytes`. Below, most of its memory
- * is the overhead of the version; above, each read would take too long.
+ * A current value is compressed only from `minValueBytes`. Below, most of its memory is the overhead
+ * of the version.
  */
 export interface CompressionLimits extends BatchLimits {
   /** Nothing is compressed while the store's uncompressed size is smaller than this. */
@@ -101,7 +101,7 @@ export class ValueCompressor {
     // reading decompresses a block for every value.
     this.#cache.capacity = 2 * (2 * batchBytes + blockBytes * Math.ceil(storeBytes / batchBytes));
     const { valueLength } = version;
-    if (valueLength < minValueBytes || valueLength > blockBytes) return;
+    if (valueLength < minValueBytes) return;
     if (this.#backoffBytes > 0) this.#backoffBytes -= valueLength;
     else this.#current.add(version);
     if (this.#current.isOverfull) this.#compressCurrent();
