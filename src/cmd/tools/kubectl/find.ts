@@ -11,6 +11,7 @@ import { homeDirectory } from "../../../platform/home-directory.ts";
 import { externalFetch } from "../../../platform/http/external.ts";
 import { run } from "../../../platform/process.ts";
 import { checkAccess } from "../../../platform/runtime/access.ts";
+import { rememberedVersion } from "./versions.ts";
 
 const RELEASES = "https://dl.k8s.io/release";
 /** The idle timeout of a download, and the timeout of `kubectl version`, in milliseconds. */
@@ -113,7 +114,11 @@ export async function installedKubectl(
   const dirs = (process.env.PATH ?? "").split(":").filter((dir) => isAbsolute(dir));
   let fallback: { path: string; version: string } | undefined;
   for (const path of new Set(dirs.map((dir) => join(dir, "kubectl")).filter(isProgram))) {
-    const found = await versionOf(path);
+    const found = await rememberedVersion(
+      join(cacheDir(), "kubectl-versions.txt"),
+      path,
+      versionOf,
+    );
     if (found && isWithinSkew(found, version)) return { path, version: found };
     if (found) fallback ??= { path, version: found };
   }
