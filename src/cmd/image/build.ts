@@ -49,7 +49,7 @@ import { importAndPrint, spool, withProgress, withTransferProgress } from "./pro
 import { replacedSpaceWarning } from "./replaced-space.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { describeSelection } from "./selection.ts";
-import { openAllNodes } from "./targets.ts";
+import { type OpenNodes, openAllNodes } from "./targets.ts";
 
 const buildArg: Flag<readonly string[]> = {
   ...repeatableFlag("NAME[=VALUE]", "value of an ARG instruction, by default from the environment"),
@@ -115,6 +115,8 @@ interface Build {
   dockerfile: string | undefined;
   buildArgs: BuildArgs;
   sources: BaseSources;
+  /** Whether the archive may lack the layers that the nodes have. */
+  importerKeepsLayers: boolean;
   /** Imports or saves the result. */
   importOrSave(archive: string, files?: FileFinder): Promise<void>;
 }
@@ -128,6 +130,7 @@ async function buildBuiltIn({
   dockerfile,
   buildArgs,
   sources,
+  importerKeepsLayers,
   importOrSave,
 }: Build): Promise<Error | undefined> {
   const [flag] = givenBuilderFlags(values);
@@ -145,6 +148,7 @@ async function buildBuiltIn({
     context,
     buildArgs,
     base,
+    importerKeepsLayers,
   };
   const build = (digests?: LayerDigests) =>
     buildImage({ ...options, digests }, ({ archive, files }) => importOrSave(archive, files));
@@ -306,12 +310,12 @@ Both leave out credentials, and what Git ignores except dependencies and build o
       warn(
         "a pod pulls the tag latest from a registry, unless it sets imagePullPolicy. Use another, as in -t NAME:1",
       );
-    let opening: Promise<ClusterImages> | undefined;
+    let opening: Promise<OpenNodes> | undefined;
     const nodes = () =>
       (opening ??= openAllNodes(values, { writes: values.output === "" }).then((target) =>
         resources.use(target),
       ));
-    if (values.output === "") await nodes();
+    const importer = values.output === "" ? await nodes() : undefined;
     const build: Build = {
       values,
       context,
@@ -328,6 +332,7 @@ Both leave out credentials, and what Git ignores except dependencies and build o
           withTransferProgress(`pulling ${name}`, target, pull),
         scratch,
       },
+      importerKeepsLayers: importer?.owner?.cluster.runtime === "embedded",
       async importOrSave(archive, files) {
         if (values.output === "") await importInto(await nodes(), archive, names);
         else await save(archive, names, values.output, scratch);

@@ -57,6 +57,8 @@ export interface BuildOptions {
   buildArgs?: BuildArgs;
   /** Leaves unchanged layers out of the archive, if it also leaves out those of the base. */
   digests?: LayerDigests;
+  /** Whether an image without a base may leave layers out too, since its importer keeps them. */
+  importerKeepsLayers?: boolean;
   /** Resolves the image of a FROM instruction, or throws. */
   base: (name: string) => Promise<BaseImage>;
 }
@@ -74,10 +76,7 @@ class Build {
   readonly #dockerfile: string | undefined;
   readonly #context: BuildContext;
   readonly #buildArgs: BuildArgs;
-  #base: BaseImage = {
-    config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } },
-    layers: [],
-  };
+  #base: BaseImage;
   #root = new ImageRoot(noFiles);
   readonly #layers: BuiltLayer<string | undefined>[] = [];
   readonly #history: NonNullable<ImageConfig["history"]> = [];
@@ -95,6 +94,10 @@ class Build {
     this.#options = options;
     this.#workDir = workDir;
     this.#dockerfile = dockerfile;
+    this.#base = {
+      config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } },
+      layers: options.importerKeepsLayers ? undefined : [],
+    };
     this.#context =
       options.context ??
       (dockerfile === undefined
@@ -105,7 +108,7 @@ class Build {
   }
 
   plainDirectory(): BuiltImage {
-    this.#layers.push(writeLayer(join(this.#workDir, "0.tar"), this.#context.files()));
+    this.#addLayer([...this.#context.files()]);
     this.#addHistory("ADD . /", true);
     if (existsSync(join(this.#options.dir, "bin/sh"))) this.#config.Cmd = ["/bin/sh"];
     return { ...this.#write(), files: this.#context };

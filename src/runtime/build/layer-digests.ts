@@ -10,24 +10,24 @@ import { bytesOf } from "../images/bytes.ts";
 import { digestHex } from "../images/oci.ts";
 import type { NewFile } from "./image-root.ts";
 import type { BuiltLayer } from "./layer.ts";
+import { mayHaveWriter, Timestamps } from "./timestamps.ts";
 
 /** A layer of fewer bytes is written in no time. */
 const MIN_SIZE = 1 << 20;
-/** A file can change twice within this many milliseconds, and keep its timestamps. */
-const TIMESTAMP_GRANULARITY = 2000;
 
-const RECORD = /^v1 (\w+) (sha256:[0-9a-f]{64}) (\d+)\n$/;
+const RECORD = /^v2 (\w+) (sha256:[0-9a-f]{64}) (\d+)\n$/;
 
 type Files = readonly [path: string, file: NewFile][];
 
 /** Returns undefined if a change to a file might not change the result. */
 function fingerprintOf(files: Files): string | undefined {
   const hash = createHash("sha256");
-  const settled = Date.now() - TIMESTAMP_GRANULARITY;
+  const timestamps = new Timestamps();
   for (const [path, { source, type, mode, uid, gid, mtime, linkname, xattrs }] of files) {
     const stats = source === undefined ? undefined : lstatSync(bytesOf(source));
     // Only the entries of an archive come with their attributes.
-    if (xattrs !== undefined || (stats && stats.ctimeMs > settled)) return undefined;
+    if (xattrs !== undefined || (stats && !timestamps.willShowChange(source!, stats)))
+      return undefined;
     // Unlike the mtime, the ctime cannot be set back.
     const identity = stats && [stats.dev, stats.ino, stats.size, stats.mtimeMs, stats.ctimeMs];
     hash.update(`${[path, type, mode, uid, gid, mtime, linkname, identity].join("\0")}\0`);
@@ -67,11 +67,15 @@ export class LayerDigests {
       this.wasUsed = true;
       return { digest: digest!, size: Number(size), file: undefined };
     }
+    // This comes before the files are read, so that no writer can finish unnoticed in between.
+    const isAtRest = !files.some(
+      ([, { type, source }]) => type === "file" && source !== undefined && mayHaveWriter(source),
+    );
     const layer = write();
-    if (layer.size >= MIN_SIZE)
+    if (isAtRest && layer.size >= MIN_SIZE)
       ifPossible(() => {
         mkdirSync(this.#dir, { recursive: true });
-        writeAtomic(record, `v1 ${fingerprint} ${layer.digest} ${layer.size}\n`, 0o600);
+        writeAtomic(record, `v2 ${fingerprint} ${layer.digest} ${layer.size}\n`, 0o600);
       });
     return layer;
   }

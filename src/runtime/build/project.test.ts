@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { lacks } from "../../testing/needs.ts";
 import { readArchive } from "../images/archive.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { configOf } from "../testing/archives.ts";
@@ -19,6 +20,7 @@ import { BuildContext } from "./context.ts";
 import { copiedCredentials } from "./copied-credentials.ts";
 import { LayerDigests } from "./layer-digests.ts";
 import { isPackage, openProject, whyNoCommand } from "./project.ts";
+import { hasReliableTimes } from "./timestamps.ts";
 
 const LARGE = 2 << 20;
 let scratch: string;
@@ -183,29 +185,32 @@ test.each([
   expect(copiedCredentials(new BuildContext(dir), dockerfile)).toEqual(expected);
 });
 
-test("after an edit, the archive lacks the dependencies, and has the ID of a full build", async () => {
-  function build(cache = "digests"): Promise<{ id: string; hasDependencies: boolean }> {
-    const { context, dockerfile } = openProject(dir)!;
-    const file = join(scratch, "Dockerfile");
-    writeFileSync(file, dockerfile);
-    const digests = new LayerDigests(join(scratch, cache));
-    const base = async () => ({ config: configOf([]) });
-    return buildImage({ dir, name: "app:1", file, context, digests, base }, async (image) => ({
-      id: image.id,
-      hasDependencies: statSync(image.archive).size > LARGE,
-    }));
-  }
-  write("node_modules/a/index.js", Buffer.alloc(LARGE, "a"));
-  setSystemTime(Date.now() + 3_600_000);
-  await build();
-  write("index.ts", "edited");
-  const full = await build("Dockerfile/not-writable");
-  expect(full.hasDependencies).toBe(true);
-  expect(await build()).toEqual({ id: full.id, hasDependencies: false });
-  // With the same size and mtime.
-  write("node_modules/a/index.js", Buffer.alloc(LARGE, "b"));
-  expect((await build()).id).not.toBe(full.id);
-});
+test.skipIf(lacks(["ext4, XFS, btrfs or F2FS", hasReliableTimes(tmpdir())]))(
+  "after an edit, the archive lacks the dependencies, and has the ID of a full build",
+  async () => {
+    function build(cache = "digests"): Promise<{ id: string; hasDependencies: boolean }> {
+      const { context, dockerfile } = openProject(dir)!;
+      const file = join(scratch, "Dockerfile");
+      writeFileSync(file, dockerfile);
+      const digests = new LayerDigests(join(scratch, cache));
+      const base = async () => ({ config: configOf([]) });
+      return buildImage({ dir, name: "app:1", file, context, digests, base }, async (image) => ({
+        id: image.id,
+        hasDependencies: statSync(image.archive).size > LARGE,
+      }));
+    }
+    write("node_modules/a/index.js", Buffer.alloc(LARGE, "a"));
+    setSystemTime(Date.now() + 3_600_000);
+    await build();
+    write("index.ts", "edited");
+    const full = await build("Dockerfile/not-writable");
+    expect(full.hasDependencies).toBe(true);
+    expect(await build()).toEqual({ id: full.id, hasDependencies: false });
+    // With the same size and mtime.
+    write("node_modules/a/index.js", Buffer.alloc(LARGE, "b"));
+    expect((await build()).id).not.toBe(full.id);
+  },
+);
 
 /** Builds the project, and returns the paths of each layer's files by the layer's digest. */
 function buildLayers(): Promise<Map<string, string[]>> {
