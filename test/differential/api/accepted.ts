@@ -714,6 +714,11 @@ const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Their order means nothing, and upstream's then depends on the capacity of a Go slice.",
   },
   {
+    accepts: [object(WITH_METADATA, "metadata.resourceVersion", ABSENT, '"1"', { verb: "update" })],
+    difference: "The dry run of an update that creates an object returns no resourceVersion.",
+    reason: "No dry run of a create does. Upstream repeats the one that the request had.",
+  },
+  {
     accepts: [
       warning(WITH_METADATA, /ownerReferences contains duplicate/, ABSENT, PRESENT, {
         verb: "update",

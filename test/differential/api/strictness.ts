@@ -19,14 +19,15 @@ class Members {
 function disturbed(value: unknown, random: Random): unknown {
   if (Array.isArray(value)) return value.map((item) => disturbed(item, random));
   if (typeof value !== "object" || value === null) return value;
-  const pairs = Object.entries(value).flatMap(([key, member]): [string, unknown][] => {
+  // A repeated key directly follows the first, because kubun orders its error by that one's place.
+  const runs = Object.entries(value).map(([key, member]): [string, unknown][] => {
     const isMap = /abels$|^value$/.test(key);
     const pair: [string, unknown] = [key, isMap ? member : disturbed(member, random)];
     return typeof member !== "object" && random.chance(0.1) ? [pair, pair] : [pair];
   });
   for (const name of ["aaa", "zzz"])
-    if (random.chance(0.15)) pairs.splice(random.below(pairs.length + 1), 0, [name, 1]);
-  return new Members(pairs);
+    if (random.chance(0.15)) runs.splice(random.below(runs.length + 1), 0, [[name, 1]]);
+  return new Members(runs.flat());
 }
 
 /** JSON with a member on each line, which is YAML too. */

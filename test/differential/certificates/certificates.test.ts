@@ -23,7 +23,10 @@ setDefaultTimeout(300_000);
 /** Upstream accepts this shape, but BoringSSL ends the handshake. */
 const IMPOSSIBLE = "a keyUsage without digitalSignature";
 
-const valid = Object.keys(validShapes);
+/** The verdict depends on the Go release that built upstream. */
+const DEPENDS_ON_GO = "an IPv4-mapped address";
+
+const valid = Object.keys(validShapes).filter((shape) => shape !== DEPENDS_ON_GO);
 const invalid = Object.keys(invalidShapes);
 const random = seeded();
 const pick = (list: readonly string[]): string => list[Math.floor(random() * list.length)]!;

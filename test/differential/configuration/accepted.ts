@@ -23,6 +23,12 @@ const accepted: readonly Accepted[] = [
     reason: "A static token is never sent to the webhook, even if its audience is wrong.",
   },
   {
+    name: /"resource":"csinodes","subresource":"status"/,
+    path: /^node\.reason$/,
+    upstream: /requires CSIVolumeHealth/,
+    reason: "The refusal does not advise a feature gate that kubun lacks.",
+  },
+  {
     name: /^bootstrap token comma0$/,
     path: /./,
     reason: "A bootstrap token may have a comma too many in its groups.",

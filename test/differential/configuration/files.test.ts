@@ -6,6 +6,7 @@ import { expect, test } from "bun:test";
 import { UsageError } from "../../../src/api/options/usage-error.ts";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { configureApiServer } from "../../../src/components/apiserver/configure.ts";
+import { type RealEtcd, startEtcd } from "../../../src/testing/etcd.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { seeded } from "../../../src/testing/seed.ts";
@@ -43,13 +44,17 @@ async function ourError(flag: string, version: string): Promise<string | undefin
 }
 
 /**
- * Upstream reads the admission configuration after all the other files and before it needs etcd. If
- * it misses that one, it has accepted the others.
+ * Upstream reads the admission configuration after all the other files. If it misses that one, it
+ * has accepted the others.
  */
-async function upstreamError(site: Site, flags: readonly string[]): Promise<string | undefined> {
+async function upstreamError(
+  site: Site,
+  etcd: RealEtcd,
+  flags: readonly string[],
+): Promise<string | undefined> {
   const last = `${site.dir}/no-admission-configuration`;
   const args = [
-    ...site.argumentsOf(site.baseFlags("127.0.0.1:1", freePort())),
+    ...site.argumentsOf(site.baseFlags(etcd.endpoint, freePort())),
     `admission-control-config-file=${last}`,
     `audit-log-path=${site.dir}/audit.log`,
   ];
@@ -60,10 +65,11 @@ async function upstreamError(site: Site, flags: readonly string[]): Promise<stri
   return output.includes(last) ? undefined : output.slice(output.indexOf("command failed"));
 }
 
-test.skipIf(lacks(upstreamProgram("kube-apiserver"), upstreamSince("1.34")))(
+test.skipIf(lacks("etcd", upstreamProgram("kube-apiserver"), upstreamSince("1.34")))(
   "configuration files are accepted and refused as upstream",
   async () => {
     await using site = new Site();
+    await using etcd = await startEtcd();
     const versions = versionsOf("kube-apiserver");
     const random = seeded();
     const shuffled = fileCases(site)
@@ -74,7 +80,10 @@ test.skipIf(lacks(upstreamProgram("kube-apiserver"), upstreamSince("1.34")))(
     for (const { name, flag, content } of shuffled.slice(0, cases(12, shuffled.length))) {
       const argument = `${flag}=${site.newFile(content)}`;
       ours.set(name, verdictOf(await ourError(argument, versions.kubun)));
-      theirs.set(name, verdictOf(await upstreamError(site, [...versions.flags, `--${argument}`])));
+      theirs.set(
+        name,
+        verdictOf(await upstreamError(site, etcd, [...versions.flags, `--${argument}`])),
+      );
     }
     expect(differencesBetween(ours, theirs)).toEqual([]);
   },

@@ -22,7 +22,8 @@ const missingImage = `example.com/${MISSING_IMAGE}:1`;
 
 const cases: Readonly<Record<string, Case>> = {
   present: { last: "Started" },
-  pulled: { last: "Started", container: { imagePullPolicy: "Always" } },
+  // While upstream pulls an image, it pulls it for every other pod too.
+  pulled: { last: "Started", container: { image: "example.com/own:1", imagePullPolicy: "Always" } },
   "pull-error": { last: "BackOff", container: { image: missingImage } },
   "never-pulled": { last: "Failed", container: { image: missingImage, imagePullPolicy: "Never" } },
   "invalid-image": { last: "Failed", container: { image: "Example.com/App:1" } },

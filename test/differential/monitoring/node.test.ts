@@ -2,9 +2,9 @@
 // Compares the kubelets' endpoints and metrics, and those of the two kube-proxies.
 // @peers upstream
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type * as core from "../../../src/api/gen/core/v1.ts";
 import { isReady } from "../../../src/api/rules/conditions.ts";
 import { type KubernetesVersion, parseKubernetesVersion } from "../../../src/api/version.ts";
@@ -38,6 +38,7 @@ interface Node {
   volumesDir: string;
 }
 
+const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
 const MIB = 1 << 20;
 /**
  * A shell with a child that listens. It has used 4 MiB of memory, and some CPU time in both modes.
@@ -212,7 +213,11 @@ describe.skipIf(lacks(...needs))("a node beside upstream's", () => {
       authorization: { mode: "AlwaysAllow" },
       volumeStatsAggPeriod: "2s",
     };
-    const flags = { containerd: containerd.socket, "housekeeping-interval": "2s" };
+    // Upstream's cAdvisor looks nowhere else.
+    mkdirSync(dirname(CONTAINERD_SOCKET), { recursive: true });
+    symlinkSync(containerd.socket, CONTAINERD_SOCKET);
+    resources.defer(() => rmSync(CONTAINERD_SOCKET));
+    const flags = { "housekeeping-interval": "2s" };
     const side = resources.use(await startUpstream(dir, server.kubeconfig, configuration, flags));
     await prepareNamespace(api, side, "10.96.1.2", kubernetesVersion);
     const volumesDir = join(side.rootDir, "pods", await runPod(api, side), "volumes");

@@ -10,7 +10,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import { minorOf, parseKubernetesVersion } from "../../../src/api/version.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
@@ -51,6 +51,8 @@ async function startNodes(
   const theirs = cleanUp.use(
     await startUpstream(dir, kubeconfig, {
       ...(await runtime()),
+      // On containerd, our kubelet does not declare this feature.
+      featureGates: minorOf(versions.upstream) < 36 ? {} : { ExtendWebSocketsToKubelet: false },
       enableServer: true,
       authentication,
     }),
