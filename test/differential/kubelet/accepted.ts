@@ -37,7 +37,7 @@ const differ = (
 ): Pattern[] => fields.map((field) => ({ field, ours, upstream, since, when }));
 
 const UNIFIED = "container[*].linux.resources.unified";
-const POD_RESOURCES = "status.resources.*.*";
+const podResources = ["status.resources.*.*", "status.resources.*.example.com/*"];
 
 const kubeletDifferences: readonly Row<Pattern>[] = [
   {
@@ -136,7 +136,7 @@ const kubeletDifferences: readonly Row<Pattern>[] = [
     reason: "A new cgroup has them already.",
   },
   {
-    accepts: differ([POD_RESOURCES], PRESENT, PRESENT, "1.36", "resizedStoppedContainer"),
+    accepts: differ(podResources, PRESENT, PRESENT, "1.36", "resizedStoppedContainer"),
     difference:
       "Resizing a container that is not running also resizes the pod's cgroup, as `status.resources` shows.",
     reason:
@@ -155,9 +155,9 @@ const kubeletDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      ...differ([POD_RESOURCES], PRESENT, PRESENT, "1.36", "hasEnded"),
-      ...differ([POD_RESOURCES], PRESENT, ABSENT, "1.36", "hasEnded"),
-      ...differ([POD_RESOURCES], ABSENT, PRESENT, "1.36", "hasEnded"),
+      ...differ(podResources, PRESENT, PRESENT, "1.36", "hasEnded"),
+      ...differ(podResources, PRESENT, ABSENT, "1.36", "hasEnded"),
+      ...differ(podResources, ABSENT, PRESENT, "1.36", "hasEnded"),
     ],
     difference: "A pod that has ended shows its allocated resources in `status.resources`.",
     reason: "Upstream shows these or those of its cgroup, depending on timing.",

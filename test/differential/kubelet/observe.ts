@@ -18,6 +18,8 @@ type Json = Record<string, unknown>;
  * Lists whose order means nothing, or is compared elsewhere, by the field that identifies an item.
  */
 const listKeys: Readonly<Record<string, string>> = {
+  allocatedResourcesStatus: "name",
+  resources: "resourceID",
   conditions: "type",
   containerStatuses: "name",
   initContainerStatuses: "name",

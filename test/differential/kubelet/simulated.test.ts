@@ -45,7 +45,7 @@ const DIFFERENT_AFTER = 30;
 /** The fields whose values each node chooses. Both must have them. */
 const CHOSEN = /\.(containerID|imageID|podIPs?|hostIPs?)$/;
 /** A container's user comes from its image, and the health of its devices from their driver. */
-const UNREPORTED = /\]\.(user\.|allocatedResourcesStatus$)/;
+const UNREPORTED = /\]\.(user\.|allocatedResourcesStatus\[)/;
 
 /** Ends the name of an image whose user is not root, as simulated nodes assume. */
 const NON_ROOT = "-uid-1000:1";

@@ -127,6 +127,33 @@ const metricDifferences: readonly Row<RegExp>[] = [
     reason: NOT_RECORDED,
   },
   {
+    accepts: [
+      prefixes(
+        "kubelet_(image_manager|imagemanager|memory_qos|metrics_provider|pleg_pod_relist|pod_level_resources|pod_watch)",
+        "kubelet",
+      ),
+    ],
+    difference:
+      "The kubelet has no metrics of its records of pulled images, memory QoS, pod-level resources, its source of statistics, single pods' relists or its Pods API.",
+    reason: NOT_RECORDED,
+  },
+  {
+    accepts: [
+      prefixes(
+        "container_(cpu_cfs_burst|creation_time|health_state) container_memory_(events|file_dirty|file_writeback|pgscan|pgsteal|workingset_refault) machine_cpu_(books|drawers)",
+        "kubelet",
+      ),
+    ],
+    difference:
+      "Of what cAdvisor has gained since Kubernetes 1.34, there are no metrics of CPU bursts, creation time, Docker's health checks, memory events, reclaim, dirty pages, or the topology of s390.",
+    reason: NOT_RECORDED,
+  },
+  {
+    accepts: [/^kubelet prober_probe_duration_seconds buckets$/],
+    difference: "`prober_probe_duration_seconds` keeps its classic buckets.",
+    reason: "Upstream's has none once it has native ones.",
+  },
+  {
     accepts: [prefixes("container_cpu_load_", "kubelet")],
     difference:
       "There is no `container_cpu_load_average_10s` or `container_cpu_load_d_average_10s`.",
