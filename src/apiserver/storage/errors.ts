@@ -9,6 +9,8 @@ import {
 import { StoreError } from "../../client/etcd/store-client.ts";
 
 const TOO_LARGE = "etcdserver: request is too large";
+/** gRPC refuses a message far above etcd's limit before etcd reads it. */
+const TOO_LARGE_FOR_GRPC = /message larger than max (\(.*\))$/;
 const TOO_MANY_OPS = "etcdserver: too many operations in txn request";
 
 /**
@@ -37,15 +39,26 @@ function statusOf(error: StoreError): StatusError {
     default:
       if (error.message === TOO_MANY_OPS)
         return unknownError(`${error.message}: raise etcd's --max-txn-ops, 128 by default`);
-      if (error.message !== TOO_LARGE) return unknownError(error.message);
+      if (!exceedsSizeLimit(error)) return unknownError(error.message);
       return new ClientMistakeError(
-        `${error.message}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`,
+        `${sizeMessage(error)}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`,
       );
   }
 }
 
+const exceedsSizeLimit = (cause: unknown): boolean =>
+  cause instanceof StoreError &&
+  (cause.message === TOO_LARGE || TOO_LARGE_FOR_GRPC.test(cause.message));
+
+/** Upstream's etcd client refuses to send what gRPC would refuse, and operators match its error. */
+function sizeMessage({ message }: StoreError): string {
+  const sizes = TOO_LARGE_FOR_GRPC.exec(message)?.[1];
+  if (!sizes) return message;
+  return `rpc error: code = ResourceExhausted desc = trying to send message larger than max ${sizes}`;
+}
+
 export const isTooLarge = (error: unknown): boolean =>
-  error instanceof StatusError && (error.cause as Error | undefined)?.message === TOO_LARGE;
+  error instanceof StatusError && exceedsSizeLimit(error.cause);
 
 export const hasTooManyOps = (error: unknown): boolean =>
   error instanceof StatusError && (error.cause as Error | undefined)?.message === TOO_MANY_OPS;
@@ -63,7 +76,9 @@ const notAppliedReasons: ReadonlySet<string> = new Set<StoreError["reason"]>([
 /** Whether a write that failed with this error may still have been applied. */
 export function mayHaveBeenApplied(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
-  return cause instanceof StoreError && !notAppliedReasons.has(cause.reason);
+  return (
+    cause instanceof StoreError && !notAppliedReasons.has(cause.reason) && !exceedsSizeLimit(cause)
+  );
 }
 
 /** A secondary key of the transaction has changed. The caller recomputes it and retries. */
