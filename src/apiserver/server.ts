@@ -182,7 +182,7 @@ export class ApiServer implements Component {
       settings: this.#options,
     });
     const systemObjects = groupMember("own objects", this.#systemObjects);
-    if (!advertiseAddress || endpointReconciler !== "lease") return [systemObjects];
+    if (!advertiseAddress || endpointReconciler === "none") return [systemObjects];
     const leases = new EndpointLeases({ registry, address: advertiseAddress });
     return [
       systemObjects,

@@ -172,9 +172,9 @@ export const apiServerOptions = {
   endpointReconciler: withFlag(
     "endpoint-reconciler-type",
     choice(
-      ["lease", "none"],
+      ["lease", "master-count", "none"],
       "lease",
-      "how the endpoints of the kubernetes Service are maintained: from the API servers' leases, or not at all",
+      "how the endpoints of the kubernetes Service are maintained: from the API servers' leases, or not at all; master-count also uses leases",
     ),
   ),
   nodePorts: withFlag("service-node-port-range", portRange),

@@ -135,3 +135,12 @@ test("the last server's address stays when it stops, for pods that wait for it; 
   expect(await endpoints(b)).toEqual(["10.0.0.1"]);
   expect(await leases(store)).toEqual([]);
 });
+
+test("servers with the master-count reconciler are endpoints while they run, beside those with lease", async () => {
+  const store = new MemoryStore();
+  const a = await apiServer(store, "10.0.0.1", { endpointReconciler: "master-count" });
+  const b = await apiServer(store, "10.0.0.2");
+  await untilEndpoints("both", b, ["10.0.0.1", "10.0.0.2"]);
+  await a.stop();
+  await untilEndpoints("the second", b, ["10.0.0.2"]);
+});

@@ -16,7 +16,7 @@ export const unusedApiserverFlags: UnusedFlags = {
   ...unusedCommonFlags,
   ...unusedEmulationFlags,
   ...unusedServingFlags,
-  "apiserver-count": ignoredFlag("--endpoint-reconciler-type=lease counts the running API servers"),
+  "apiserver-count": ignoredFlag("the running API servers are counted by their leases"),
   "audit-log-batch-throttle-enable": ignoredBoolean(AUDIT_FILE, "false"),
   ...forFlags(
     "audit-log-batch-buffer-size audit-log-batch-max-size audit-log-batch-max-wait audit-log-batch-throttle-burst " +
