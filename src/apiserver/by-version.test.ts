@@ -94,6 +94,14 @@ test("/statusz and /flagz are served from 1.36, as text or as the kind that is a
   expect((await get(s, "/flagz", { authorization: "Bearer ann-token" })).status).toBe(403);
 });
 
+test("from 1.36 /livez and /healthz have the check loopback-serving-certificate, and /readyz does not", async () => {
+  const codes = (path: string) =>
+    each(async (s) => (await get(s, `${path}/loopback-serving-certificate`)).status);
+  expect(await codes("/livez")).toEqual([404, 200, 200]);
+  expect(await codes("/healthz")).toEqual([404, 200, 200]);
+  expect(await codes("/readyz")).toEqual([404, 404, 404]);
+});
+
 test("from 1.36 a user can be allowed to impersonate for certain requests only", async () => {
   const codes = await each(async (s) => {
     const grant = async (name: string, rules: object[]) => {

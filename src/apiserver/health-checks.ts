@@ -54,10 +54,14 @@ export function healthChecks(
   if (encryption) healthy.set("kms-providers", () => encryption.healthError());
   const started: Check = () => (hasStarted() ? undefined : "not finished");
   const steps = (check: Check): [string, Check][] => startSteps(gates).map((name) => [name, check]);
+  // Probes can name this check. It cannot fail, because the server calls itself without TLS.
+  const loopback: [string, Check][] = gates.has("LoopbackCertificateCheck")
+    ? [["loopback-serving-certificate", ping]]
+    : [];
   return {
     // As within upstream's --livez-grace-period: a restart would not shorten a slow start.
-    live: new Map([...live, ...steps(ping)]),
-    healthy: new Map([...healthy, ...steps(started)]),
+    live: new Map([...live, ...loopback, ...steps(ping)]),
+    healthy: new Map([...healthy, ...loopback, ...steps(started)]),
     ready: new Map<string, Check>([
       ...healthy,
       ["etcd-readiness", () => main!.checkReadiness(readycheckTimeout)],

@@ -69,6 +69,7 @@ export const versionChanges = {
   },
   "1.36": {
     NonStandardIPInvalid: "The warning for a non-standard IP address or CIDR calls it invalid.",
+    LoopbackCertificateCheck: "/healthz and /livez have the check loopback-serving-certificate.",
     ZPagesV1beta1: "/flagz and /statusz are also served as v1beta1.",
     ExternalIPsDeprecated:
       "A Service's externalIPs get a warning, and kube-proxy follows AllowServiceExternalIPs.",
