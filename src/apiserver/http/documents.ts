@@ -15,7 +15,7 @@ import {
   type Priority,
   type RemoteVersion,
 } from "../../api/discovery/remote-discovery.ts";
-import type { Kind } from "../../api/kinds/model/kind.ts";
+import { allFormats, type Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind } from "../../api/object.ts";
 import { v2ContentTypes, v2MediaTypes } from "../../api/openapi/media.ts";
 import type { Document, OpenApi } from "../../api/openapi/mod.ts";
@@ -36,7 +36,8 @@ const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({
   kind: "APIGroupDiscoveryList",
 }));
 
-const discoveryFormats: Format[] = ["json", "yaml", "protobuf"];
+/** The formats that a 406 lists. As upstream's by default, it omits CBOR. */
+const listedFormats: Format[] = ["json", "yaml", "protobuf"];
 
 /** Seconds for which verifiers may cache keys from files. */
 const KEYS_MAX_AGE = 3600;
@@ -199,10 +200,10 @@ export class DiscoveryDocuments {
   /** Serves /api or /apis, as aggregated or legacy discovery depending on the Accept header. */
   async root(which: "api" | "apis", request: DocumentRequest): Promise<Reply> {
     const negotiated = negotiate(request.incoming.header("accept"), {
-      formats: discoveryFormats,
+      formats: allFormats,
       transforms: aggregated,
     });
-    if (!negotiated) throw notAcceptable(discoveryFormats.map((format) => mediaTypes[format]));
+    if (!negotiated) throw notAcceptable(listedFormats.map((format) => mediaTypes[format]));
     const { as, format } = negotiated;
     const type = as
       ? `${mediaTypes[format]};g=${as.group};v=${as.version};as=${as.kind}`
@@ -243,8 +244,8 @@ export class DiscoveryDocuments {
     request: DocumentRequest,
     make: () => object | undefined,
   ): Promise<Reply | undefined> {
-    const negotiated = negotiate(request.incoming.header("accept"), { formats: discoveryFormats });
-    if (!negotiated) throw notAcceptable(discoveryFormats.map((format) => mediaTypes[format]));
+    const negotiated = negotiate(request.incoming.header("accept"), { formats: allFormats });
+    if (!negotiated) throw notAcceptable(listedFormats.map((format) => mediaTypes[format]));
     const { format } = negotiated;
     if (!make()) return undefined;
     return this.#document(`${name} ${format}`, mediaTypes[format], request, negotiated, make);

@@ -1,6 +1,7 @@
 // Request paths, HEAD, timeouts, metrics and graceful shutdown, over real connections.
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { type ClientHttp2Session, connect } from "node:http2";
+import { decodeCbor } from "../../api/codec/cbor.ts";
 import * as timers from "../../platform/time/timers.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
@@ -86,6 +87,30 @@ test("documents accept a trailing slash, and health checks do not", async () => 
       text: (await ask(path.slice(0, -1))).text,
     });
   expect((await ask("/healthz/")).status).toBe(404);
+});
+
+test("Cache-Control is private unless a handler sets another value", async () => {
+  for (const path of ["/", "/metrics", "/statusz", "/healthz", "/api/v1/namespaces", "/none"])
+    expect((await ask(path)).headers["cache-control"]).toBe("no-cache, private");
+  expect((await ask("/openid/v1/jwks")).headers["cache-control"]).toStartWith("public");
+});
+
+test("discovery is served as CBOR, like resources", async () => {
+  for (const [path, parameters] of [
+    ["/api", ""],
+    ["/apis/apps", ""],
+    ["/apis/apps/v1", ""],
+    ["/apis", ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"],
+  ] as const) {
+    const get = (type: string) =>
+      fetch(s.server + path, {
+        headers: { accept: type + parameters },
+        tls: { ca: s.ca, ...s.admin },
+      });
+    const cbor = await get("application/cbor");
+    expect(cbor.headers.get("content-type")).toStartWith("application/cbor");
+    expect(decodeCbor(await cbor.bytes())).toEqual(await (await get("application/json")).json());
+  }
 });
 
 test("HEAD has the headers of GET and no body, and ends a watch at once", async () => {

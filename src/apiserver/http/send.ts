@@ -43,6 +43,9 @@ export function send(
   const { payload } = response;
   const head = [":status", String(response.code), ...request.state.responseHeaders];
   for (const name in response.headerFields) append(head, name, response.headerFields[name]!);
+  // A response depends on the user, so no shared cache may keep it unless its handler says so.
+  if (response.headerFields["cache-control"] === undefined)
+    head.push("cache-control", "no-cache, private");
   if (typeof payload === "function") {
     if (!response.isCompressible || !acceptsGzip(request))
       return stream(exchange, request, head, payload, onShutdown);
