@@ -1,5 +1,4 @@
 // Adapts the watch cache for RBAC, token authentication, flow control and admission.
-import { deepEqual } from "../api/equal.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as flowcontrol from "../api/gen/flowcontrol/v1.ts";
 import type * as rbac from "../api/gen/rbac/v1.ts";
@@ -78,11 +77,12 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
     levels: () => all(levels) as Iterable<flowcontrol.PriorityLevelConfiguration>,
     schemas: () => all(schemas) as Iterable<flowcontrol.FlowSchema>,
     generation: () => levels.generation + schemas.generation,
-    setCondition({ metadata, spec }, condition) {
+    setCondition({ metadata }, condition) {
       const updating = storage.update(schemas, metadata.name!, (current) => {
         const live = current?.object as flowcontrol.FlowSchema | undefined;
-        // The spec has changed, which triggers another sync.
-        if (!live || !deepEqual(live.spec, spec)) return { keep: true };
+        // Every change triggers another sync.
+        if (!live || live.metadata.resourceVersion !== metadata.resourceVersion)
+          return { keep: true };
         const others = live.status?.conditions?.filter(({ type }) => type !== condition.type) ?? [];
         const conditions = [...others, { ...condition, lastTransitionTime: timestamp(now()) }];
         return { put: { ...live, status: { ...live.status, conditions } } };

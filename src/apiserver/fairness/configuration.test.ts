@@ -1,5 +1,5 @@
 // How the server reads and maintains FlowSchemas.
-import { expect, test } from "bun:test";
+import { expect, jest, test } from "bun:test";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
@@ -24,6 +24,35 @@ test("a request that matches no FlowSchema gets catch-all, although another sort
   const controller = new FlowController(source, { seats: 600, maxQueueWait: 1000 });
   const flow = controller.classify({ user: { name: "a", groups: [] }, verb: "get", path: "/a" });
   expect(flow.schema.metadata.name).toBe("catch-all");
+});
+
+test("a FlowSchema whose condition another writer keeps resetting is written five times a minute", () => {
+  jest.useFakeTimers();
+  using _ = { [Symbol.dispose]: () => void jest.useRealTimers() };
+  let version = 0;
+  let now = 0;
+  let writes = 0;
+  const source: FairnessSource = {
+    levels: () => [],
+    schemas: () => [
+      {
+        metadata: { name: "a", uid: "a", resourceVersion: `${version}` },
+        spec: { priorityLevelConfiguration: { name: "none" } },
+      },
+    ],
+    generation: () => version,
+    setCondition: () => void writes++,
+  };
+  const controller = new FlowController(source, { seats: 600, maxQueueWait: 1000, now: () => now });
+  const request = () =>
+    controller.classify({ user: { name: "a", groups: [] }, verb: "get", path: "/a" });
+  while (version++ < 20) request();
+  request();
+  expect(writes).toBe(5);
+  now += 60_000;
+  jest.advanceTimersByTime(60_000);
+  request();
+  expect(writes).toBe(6);
 });
 
 test("the Dangling condition changes without removing a FlowSchema's other conditions", async () => {

@@ -12,6 +12,7 @@ import { FairnessMetrics, type FlowLabels, flowLabels } from "./metrics.ts";
 import { type QueueRequest, QueueSet } from "./queues.ts";
 import { RetryAfter } from "./retry-after.ts";
 import { deal, flowHash } from "./shuffle-sharding.ts";
+import { StatusLimiter } from "./status-limiter.ts";
 
 /** Milliseconds between adjustments of seat borrowing. */
 const BORROWING_PERIOD = 10_000;
@@ -27,7 +28,7 @@ export interface FairnessSource {
   schemas(): Iterable<flowcontrol.FlowSchema>;
   /** Changes whenever a level or schema does. */
   generation(): number;
-  /** Updates a FlowSchema's status condition. */
+  /** Updates a FlowSchema's status condition, unless the FlowSchema has changed. */
   setCondition(schema: flowcontrol.FlowSchema, condition: flowcontrol.FlowSchemaCondition): void;
 }
 
@@ -75,6 +76,8 @@ export class FlowController {
   #generation: number | undefined;
   #lastAdjustment = 0;
   #adjustmentTimer: ReturnType<typeof setTimeout> | undefined;
+  readonly #statusLimiter = new StatusLimiter();
+  #statusTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(source: FairnessSource, options: FairnessOptions) {
     this.#source = source;
@@ -272,8 +275,15 @@ export class FlowController {
     const wanted = danglingCondition(schema.spec.priorityLevelConfiguration.name, hasLevel);
     const existing = schema.status?.conditions?.find((c) => c.type === wanted.type);
     const fields = ["status", "reason", "message"] as const;
-    if (fields.some((field) => existing?.[field] !== wanted[field]))
-      this.#source.setCondition(schema, wanted);
+    if (fields.every((field) => existing?.[field] === wanted[field])) return;
+    const delay = this.#statusLimiter.take(schema, this.#now());
+    if (delay === 0) return this.#source.setCondition(schema, wanted);
+    this.#statusTimer ??= setTimeout(() => {
+      this.#statusTimer = undefined;
+      // The next request updates the conditions.
+      this.#generation = undefined;
+    }, delay);
+    this.#statusTimer.unref?.();
   }
 
   #configureLevel(
