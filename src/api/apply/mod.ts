@@ -1,7 +1,7 @@
 // Field management and server-side apply (sigs.k8s.io/structured-merge-diff and apimachinery's
 // managedfields). Start at `updateManagedFields` and `apply`.
 import { decodeJson } from "../codec/json.ts";
-import { parseInternedJson } from "../codec/raw-json.ts";
+import { internFieldSet, parseInternedJson } from "../codec/raw-json.ts";
 import { deepEqual, deepFreeze } from "../equal.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
 import type { MergeType } from "../merge-type.ts";
@@ -120,7 +120,7 @@ const metadataOf = (object: Json | undefined) =>
   object?.metadata as { managedFields?: ManagedFieldsEntry[] | null } | undefined;
 
 /**
- * Decodes the request's managedFields. Falls back to the live object's if they are empty or
+ * Decodes the request's managedFields. Falls back to the live object's if they are absent or
  * invalid, and for subresources.
  */
 function managersOf(
@@ -135,8 +135,9 @@ function managersOf(
   });
   if (options.subresource) return fromLive();
   const entries = metadataOf(next)?.managedFields;
-  // A single empty entry resets the managers.
-  if (entries?.length === 1 && isEmpty(entries[0] as FieldSet)) return { managers: new Map() };
+  // An empty list or a single empty entry resets the managers.
+  if (entries?.length === 0 || (entries?.length === 1 && isEmpty(entries[0] as FieldSet)))
+    return { managers: new Map() };
   const managers = decodeManagers(entries);
   return managers === undefined || managers.size === 0 ? fromLive() : { managers, entries };
 }
@@ -299,7 +300,7 @@ function initialManagedFields(
 ): ManagedFieldsEntry[] | undefined {
   const text = createdFields(mergeTypeOf(schema), empty ?? emptyObject(schema), next, ignored);
   if (!text) return undefined;
-  const set = parseInternedJson(text) as FieldSet;
+  const set = internFieldSet(parseInternedJson(text) as FieldSet);
   return [
     encodeManager({
       manager,

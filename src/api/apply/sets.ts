@@ -5,8 +5,10 @@
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { parseJson } from "../codec/exact.ts";
-import { goEscaped } from "../codec/go-json.ts";
+import { goJson } from "../codec/go-json.ts";
 import { isInterned } from "../codec/raw-json.ts";
+import { isObject } from "../equal.ts";
+import { memo } from "../memo.ts";
 
 export interface FieldSet {
   readonly [element: string]: FieldSet;
@@ -24,10 +26,29 @@ export function isEmpty(set: FieldSet): boolean {
 const validatedSets = new Set<object>();
 const MAX_CACHED_SETS = 2000;
 
-/**
- * Parses a client's FieldsV1, usually without copying; undefined if it is invalid. Its keys may lack
- * Go's escapes.
- */
+/** Stands for a path element of an unknown type, which a later version may have written. */
+const UNKNOWN_ELEMENT = "";
+
+/** Spells a path element as this server does, because they are compared as text. Null if invalid. */
+const canonicalElement = memo((element): string | null => {
+  if (element[1] !== ":") return null;
+  const [type, rest] = [element[0], element.slice(2)];
+  if (type === "i") return /^[+-]?\d{1,15}$/.test(rest) ? `i:${Number(rest)}` : null;
+  if (type !== "k" && type !== "v") return UNKNOWN_ELEMENT;
+  try {
+    const value = parseJson(rest);
+    if (type === "v") return `v:${goJson(value)}`;
+    if (!isObject(value)) return null;
+    const keys = Object.keys(value).sort();
+    return `k:{${keys.map((key) => `${goJson(key)}:${goJson(value[key])}`).join()}}`;
+  } catch (error) {
+    // Printing a deeply nested value overflows the stack.
+    if (error instanceof SyntaxError || error instanceof RangeError) return null;
+    throw error;
+  }
+});
+
+/** Parses a client's FieldsV1, usually without copying; undefined if it is invalid. */
 export function readFieldSet(value: unknown): FieldSet | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
   const given = value as FieldSet;
@@ -36,11 +57,13 @@ export function readFieldSet(value: unknown): FieldSet | undefined {
   for (const element in given) {
     const child = readFieldSet(given[element]);
     if (!child) return undefined;
-    const escaped = element.startsWith("f:") ? element : goEscaped(element);
-    if (child === given[element] && escaped === element) continue;
+    const canonical =
+      element === "." || element.startsWith("f:") ? element : canonicalElement(element);
+    if (canonical === null) return undefined;
+    if (child === given[element] && canonical === element) continue;
     if (set === given) set = { ...given };
     delete (set as Record<string, FieldSet>)[element];
-    (set as Record<string, FieldSet>)[escaped] = child;
+    if (canonical !== UNKNOWN_ELEMENT) (set as Record<string, FieldSet>)[canonical] = child;
   }
   if (validatedSets.size >= MAX_CACHED_SETS) validatedSets.clear();
   if (set === given && isInterned(given)) validatedSets.add(given);

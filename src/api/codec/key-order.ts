@@ -88,8 +88,7 @@ class Sorter {
       if (key < last) isSorted = false;
       if (key >= "0" && key < ":") this.hasDigitKey = true;
       last = key;
-      // Field sets are left unsorted, because they and their cached JSON text are shared between
-      // objects.
+      // Field sets are sorted when they are interned.
       const member = key === "fieldsV1" ? map[key] : this.value(map[key], schema);
       if (member === map[key]) continue;
       if (result === map) result = { ...map };

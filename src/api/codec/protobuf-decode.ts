@@ -56,10 +56,20 @@ function readScalars(r: Reader): { hasFields: boolean; varints: number[]; text: 
   return out;
 }
 
-const readJson = (r: Reader): unknown => {
+const jsonIn = (text: string): unknown => (text === "" ? null : parseInternedJson(text));
+
+const FIELDS_V1 = "k8s.io.apimachinery.pkg.apis.meta.v1.FieldsV1";
+
+/** Keeps malformed JSON as a string. The field manager then ignores it, like any invalid field set. */
+function readFieldSet(r: Reader): unknown {
   const { text } = readScalars(r.nested());
-  return text === "" ? null : parseInternedJson(text);
-};
+  try {
+    return jsonIn(text);
+  } catch (error) {
+    if (error instanceof SyntaxError) return text;
+    throw error;
+  }
+}
 
 /**
  * Calls `each` with the number and wire type of every field of a message. The callback must read or
@@ -101,7 +111,7 @@ const customReaders: Record<string, (r: Reader) => unknown> = {
     const v = readScalars(r.nested());
     return v.varints[1] === 1 ? v.text : v.varints[2]! | 0;
   },
-  RAW_JSON: readJson,
+  RAW_JSON: (r) => jsonIn(readScalars(r.nested()).text),
   RAW_OBJECT: (r) => {
     let raw: Uint8Array | undefined;
     forEachField(r.nested(), (number, x, wire) => {
@@ -168,6 +178,7 @@ function readPlanOf(schema: MessageSchema): MessagePlan {
 function readerOf(f: FieldSchema): (r: Reader) => unknown {
   const { message } = f;
   if (message === undefined) return scalarReads[f.type!];
+  if (message.name === FIELDS_V1) return readFieldSet;
   const form = message.json;
   if (form !== "OBJECT") return customReaders[form]!;
   let plan: MessagePlan | undefined;

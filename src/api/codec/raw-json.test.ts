@@ -91,3 +91,25 @@ test("raw JSON that only begins like a field set keeps its values", () => {
   const text = '{"f:a":1,"f:b":"text","f:c":[null]}';
   expect(cachedGoJson(parseInternedJson(text))).toBe(text);
 });
+
+test("shared, unique and large field sets all have sorted keys in JSON", () => {
+  const many = Array.from({ length: 5000 }, (_, i) => `f:${9999 - i}`);
+  for (const names of [["f:b", "."], ['k:{"ip":"10.0.0.1"}', "f:b", "."], many]) {
+    const setOf = (keys: string[]) => Object.fromEntries(keys.map((key) => [key, {}]));
+    const interned = internFieldSet({ "f:z": setOf(names), "f:a": {} });
+    const expected = JSON.stringify({ "f:a": {}, "f:z": setOf(names.toSorted()) });
+    expect(JSON.stringify(interned)).toBe(expected);
+    expect(fieldsJson(interned)).toBe(expected);
+  }
+});
+
+test("field sets that differ only in their order are shared", () => {
+  expect(internFieldSet({ "f:y": {}, "f:x": {} })).toBe(internFieldSet({ "f:x": {}, "f:y": {} }));
+});
+
+test("a field set that is malformed JSON in protobuf is kept as text", () => {
+  const bytes = Buffer.from(encodeProtobuf(schema, configMap("a")));
+  bytes.write("}", bytes.indexOf('{"f:data"'));
+  const { metadata } = decodeProtobuf(bytes, builtinSchema) as unknown as Read;
+  expect(metadata.managedFields[0]!.fieldsV1).toStartWith('}"f:data"');
+});

@@ -85,38 +85,56 @@ export function parseInternedJson(text: string): unknown {
 
 /**
  * Sorts a field set's keys recursively, as Go does. The order matters because clients compare the
- * encoded bytes.
+ * encoded bytes. Copies only the parts that are out of order.
  */
-function sorted(value: unknown): unknown {
+function sorted<T>(value: T): T {
   // Any raw JSON can begin like a field set.
   if (!isObject(value)) return value;
-  return Object.fromEntries(sortedEntries(value).map(([name, child]) => [name, sorted(child)]));
+  let result: Record<string, unknown> = value;
+  let last = "";
+  let isSorted = true;
+  for (const name in value) {
+    if (name < last) isSorted = false;
+    last = name;
+    const child = sorted(value[name]);
+    if (child === value[name]) continue;
+    if (result === value) result = { ...value };
+    setKey(result, name, child);
+  }
+  return (isSorted ? result : Object.fromEntries(sortedEntries(result))) as T;
 }
 
 const sortedEntries = (value: object): [string, unknown][] =>
   Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
 
+/** Every interned value has its keys sorted, so that no encoder has to sort them. */
 function intern(text: string, value: object): object {
   if (text.length > MAX_SHARED_LENGTH) return value;
-  if (isUnique(text)) return withSharedParts(text, value as Fields);
+  if (isUnique(text)) return withSharedParts(value as Fields);
   // Clear the cache when it is full. Field sets that are still in use will be interned again.
   if (internedByText.size >= MAX_ENTRIES || totalLength > MAX_TOTAL_LENGTH) {
     internedByText.clear();
     totalLength = 0;
   }
-  totalLength += text.length;
-  internedByText.set(text, value);
-  texts.set(deepFreeze(value), { json: text });
-  return value;
+  const ordered = sorted(value);
+  const json = ordered === value ? text : stringifyJson(ordered);
+  const shared = internedByText.get(json) ?? deepFreeze(ordered);
+  totalLength += json === text ? text.length : 2 * text.length;
+  internedByText.set(text, shared).set(json, shared);
+  if (!texts.has(shared)) texts.set(shared, { json });
+  return shared;
 }
 
 type Fields = { readonly [element: string]: Fields };
 
 /** Builds a unique field set from shared subtrees. */
-function withSharedParts(json: string, fields: Fields): Fields {
-  const fieldSet = new UnsharedFields(cacheBriefly({ json })) as object as Record<string, Fields>;
-  for (const name in fields) setKey(fieldSet, name, internSubtree(fields[name]!));
-  return deepFreeze(fieldSet);
+function withSharedParts(fields: Fields): Fields {
+  const serialized = cacheBriefly({});
+  const fieldSet = new UnsharedFields(serialized) as object as Record<string, Fields>;
+  for (const name of Object.keys(fields).sort())
+    setKey(fieldSet, name, internSubtree(fields[name]!));
+  serialized.json = fieldsJson(deepFreeze(fieldSet));
+  return fieldSet;
 }
 
 /** Unlike a whole field set, a subtree may be empty, or begin with an element of a list. */
@@ -133,12 +151,12 @@ export function cachedGoJson(value: unknown): string {
   if (cached.goJson !== undefined) return cached.goJson;
   if (UnsharedFields.texts(value as object)) {
     // Each pod would otherwise keep a text of its own.
-    const members = sortedEntries(value as object).map(
+    const members = Object.entries(value as object).map(
       ([name, child]) => `${goJson(name)}:${cachedGoJson(child)}`,
     );
     return `{${members.join()}}`;
   }
-  cached.goJson = goJson(sorted(value));
+  cached.goJson = goJson(value);
   return cached.goJson;
 }
 
@@ -195,9 +213,11 @@ export function fieldsJson(fields: object): string {
 /** Whether a value is interned, and therefore immutable. */
 export const isInterned = (value: unknown): boolean => textsOf(value) !== undefined;
 
-/** Returns the interned value with the same content. */
+/** Returns the value with the same content and sorted keys, interned unless it is too large. */
 export function internFieldSet<T extends object>(value: T): T {
-  return isInterned(value) ? value : internByText(value, fieldsJson(value));
+  if (isInterned(value)) return value;
+  const shared = internByText(value, fieldsJson(value));
+  return isInterned(shared) ? shared : sorted(shared);
 }
 
 /** Like `internFieldSet`, and faster for a value that was just parsed, and so has no cached part. */

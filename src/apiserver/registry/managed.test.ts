@@ -169,3 +169,33 @@ test("kubectl's server-side apply rewrites the last applied configuration as Go 
     '{"apiVersion":"v1","data":{"a":"\\u003c"},"kind":"ConfigMap","metadata":{"name":"c"}}\n',
   );
 });
+
+test("an empty managedFields list resets the managers, and an absent one keeps them", async () => {
+  const metadata = { name: "reset" };
+  const path = `${CORE}/configmaps/reset`;
+  await s.call("POST", `${CORE}/configmaps`, { metadata, data: { a: "b" } });
+  await s.call("PUT", path, { metadata, data: { a: "b" } });
+  expect(await managersAt(path)).toHaveLength(1);
+  await s.call("PUT", path, { metadata: { ...metadata, managedFields: [] }, data: { a: "c" } });
+  expect(await managersAt(path)).toBeUndefined();
+});
+
+test.each([
+  ['k: { "uid": "a", "name": "b" }', { 'k:{"name":"b","uid":"a"}': {} }],
+  ["v: 1.0", { "v:1": {} }],
+  ["x:unknown", {}],
+  ['k:{"uid":"a"}{}', undefined],
+  ["v:a", undefined],
+  ["uid", undefined],
+])("the path element %s in a client's managedFields is read as %j", async (element, expected) => {
+  const entry = {
+    operation: "Update",
+    apiVersion: "v1",
+    fieldsType: "FieldsV1",
+    fieldsV1: { "f:list": { [element]: {} } },
+  };
+  const { body } = await s.call("POST", `${CORE}/configmaps?dryRun=All`, {
+    metadata: { name: "spelling", managedFields: [entry] },
+  });
+  expect(body.metadata.managedFields?.[0].fieldsV1["f:list"]).toEqual(expected);
+});

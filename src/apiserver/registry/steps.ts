@@ -142,7 +142,7 @@ export function convertToStorageVersion(write: Write): void {
 
 /**
  * Upstream's field manager distinguishes an empty list or map from null, and inside an atomic list
- * also from an absent one.
+ * or as `managedFields` also from an absent one.
  */
 function withEmptyChanges(
   schema: MessageSchema,
@@ -154,7 +154,10 @@ function withEmptyChanges(
     schema,
     object,
     requestBody,
-    (path, decoded) => decoded === null || crossesAtomicList(schema, path.split(".").slice(1, -1)),
+    (path, decoded) =>
+      decoded === null ||
+      path === ".metadata.managedFields" ||
+      crossesAtomicList(schema, path.split(".").slice(1, -1)),
   );
 }
 

@@ -9,6 +9,7 @@ import { upstreamProgram } from "../setup.ts";
 import { BACKEND_IP, type Backends, backendAddress, startBackends } from "./handlers/backends.ts";
 import { connectScenarios } from "./handlers/connect.ts";
 import { genericScenarios } from "./handlers/generic.ts";
+import { managerScenarios } from "./handlers/managers.ts";
 import { podScenarios } from "./handlers/pods.ts";
 import { Caller, named } from "./handlers/scenario.ts";
 import { serviceChangeScenarios } from "./handlers/service-changes.ts";
@@ -35,6 +36,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd", backendAddress)
 
     const scenarios = {
       ...genericScenarios,
+      ...managerScenarios,
       ...podScenarios,
       ...serviceScenarios,
       ...serviceChangeScenarios,
