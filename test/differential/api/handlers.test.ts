@@ -8,6 +8,7 @@ import { lacks } from "../../../src/testing/needs.ts";
 import { upstreamProgram } from "../setup.ts";
 import { BACKEND_IP, type Backends, backendAddress, startBackends } from "./handlers/backends.ts";
 import { connectScenarios } from "./handlers/connect.ts";
+import { embeddedScenarios } from "./handlers/embedded.ts";
 import { genericScenarios } from "./handlers/generic.ts";
 import { managerScenarios } from "./handlers/managers.ts";
 import { podScenarios } from "./handlers/pods.ts";
@@ -37,6 +38,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd", backendAddress)
     const scenarios = {
       ...genericScenarios,
       ...managerScenarios,
+      ...embeddedScenarios,
       ...podScenarios,
       ...serviceScenarios,
       ...serviceChangeScenarios,

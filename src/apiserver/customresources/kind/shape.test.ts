@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { apply, updateManagedFields } from "../../../api/apply/mod.ts";
+import { decodeJson } from "../../../api/codec/json.ts";
 import { buildMessageSchema } from "./shape.ts";
 
 const schema = buildMessageSchema("com.example.v1.Widget", {
@@ -43,5 +44,19 @@ test("an apply fails if the stored object does not fit the merge type", () => {
   );
   expect(() => apply({ ...widget, timeout: [] }, widget, options)).toThrow(
     "failed to create manager for existing fields",
+  );
+});
+
+test("a wrong type in an embedded resource's metadata or kind is reported with its path", () => {
+  const items = { type: "object", "x-kubernetes-embedded-resource": true };
+  const box = buildMessageSchema("com.example.v1.Box", {
+    type: "object",
+    properties: { list: { type: "array", items } },
+  });
+  expect(() => decodeJson(box, { list: [{ metadata: { name: 1 } }] })).toThrow(
+    'list[0].metadata: Invalid value: {"name":1}: json: cannot unmarshal number into Go struct field ObjectMeta.name of type string',
+  );
+  expect(() => decodeJson(box, { list: [{ kind: 1 }] })).toThrow(
+    "list[0].kind: Invalid value: 1: must be a string",
   );
 });

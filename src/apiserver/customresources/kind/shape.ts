@@ -5,9 +5,10 @@ import { DecodeError, decodeJson, rejectNonFinite } from "../../../api/codec/jso
 import type { Decoded, DecodeOptions } from "../../../api/decoded.ts";
 import { copy, isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { MAX_STRICT_ERRORS } from "../../../api/limits.ts";
+import { MAX_STRICT_ERRORS, truncated } from "../../../api/limits.ts";
 import { type MergeType, type Scalar, type StructType, untyped } from "../../../api/merge-type.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../../api/schema.ts";
+import { MAX_CAUSE_LENGTH } from "../../../api/status.ts";
 import {
   dropNulls,
   fieldSchemaOf,
@@ -15,6 +16,7 @@ import {
   type Json,
   prune,
 } from "../../../api/structural/fields.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { someSchema } from "../definition/walk.ts";
 import { buildOpenApiSchema } from "./document.ts";
 
@@ -22,8 +24,6 @@ type Object = { [name: string]: Json };
 
 export const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 const metadata: FieldSchema = { json: "metadata", number: 1, message: objectMeta, omitEmpty: true };
-/** The fields that all objects have. */
-const resource = new MessageSchema("Object", () => ({ kind: true, fields: [metadata] }));
 
 /**
  * @param name the fully qualified name in reverse-DNS form, such as "com.example.v1.Widget"
@@ -119,10 +119,27 @@ const unknownField = (path: string) => `unknown field "${path}"`;
  */
 function decodeMeta(object: Object, at: string): string[] {
   if (!Object.hasOwn(object, "metadata")) return [];
-  const { object: decoded, unknownFields } = decodeJson(resource, { metadata: object.metadata });
-  if (decoded.metadata === undefined) delete object.metadata;
-  else object.metadata = decoded.metadata as Json;
-  return unknownFields.map((text) => text.replace('"metadata', `"${at}metadata`));
+  const { object: decoded, unknownFields } = decodeJson(objectMeta, object.metadata ?? {});
+  object.metadata = decoded as Json;
+  return unknownFields.map((text) => text.replace('"', () => `"${at}metadata.`));
+}
+
+function undecodable(path: string, value: Json | undefined, detail: string): DecodeError {
+  const text = truncated(stringifyJson(value), MAX_CAUSE_LENGTH);
+  return new DecodeError(`${path}: Invalid value: ${text}: ${detail}`);
+}
+
+/** Like `decodeMeta`, and checks the types of apiVersion and kind. Errors name the field's path. */
+function decodeResource(value: Object, at: string): string[] {
+  for (const name of ["apiVersion", "kind"])
+    if (value[name] !== undefined && typeof value[name] !== "string")
+      throw undecodable(at + name, value[name], "must be a string");
+  try {
+    return decodeMeta(value, at);
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    throw undecodable(`${at}metadata`, value.metadata, error.message);
+  }
 }
 
 function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: string): string[] {
@@ -130,7 +147,7 @@ function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: st
   if (Array.isArray(value))
     return value.flatMap((item, i) => decodeEmbedded(item, itemsOf(schema), `${at}[${i}]`));
   if (!isObject(value)) return [];
-  const own = schema["x-kubernetes-embedded-resource"] ? decodeMeta(value, `${at}.`) : [];
+  const own = schema["x-kubernetes-embedded-resource"] ? decodeResource(value, at && `${at}.`) : [];
   const pathOf = (name: string): string =>
     schema.additionalProperties ? `${at}[${name}]` : at === "" ? name : `${at}.${name}`;
   const below = Object.entries(value).flatMap(([name, field]) =>
