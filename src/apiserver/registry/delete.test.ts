@@ -161,15 +161,14 @@ describe("finalizers", () => {
     expect((await s.stored())?.finalizers).toEqual(expected);
   });
 
-  test.each<[string | undefined, string[]]>([
-    [undefined, ["orphan", "cleanup"]],
-    ["Orphan", ["orphan", "cleanup"]],
-    ["Background", ["cleanup"]],
-  ])("a cleanup finalizer joins orphan under the policy %p as %j", async (policy, expected) => {
-    using s = await start({ finalizers: ["orphan"] }, { cleanupFinalizer: "cleanup" });
-    await s.remove({ propagationPolicy: policy });
-    expect((await s.stored())?.finalizers).toEqual(expected);
-  });
+  test.each([undefined, "Orphan", "Background", "Foreground"])(
+    "the deletion that adds a cleanup finalizer ignores the policy %p",
+    async (policy) => {
+      using s = await start({ finalizers: ["orphan"] }, { cleanupFinalizer: "cleanup" });
+      await s.remove({ propagationPolicy: policy });
+      expect((await s.stored())?.finalizers).toEqual(["orphan", "cleanup"]);
+    },
+  );
 
   test("outside metadata block the deletion, and later requests change nothing", async () => {
     using s = await start({}, { blocksDeletion: () => true });
@@ -440,4 +439,15 @@ describe("deletecollection", () => {
     s.admission.admit.mockRejectedValue(forbidden({ resource: "secrets" }, "a", "it is in use"));
     await expect(s.removeAll("ns")).rejects.toThrow("it is in use");
   });
+});
+
+test("deletecollection skips an object that must never be deleted", async () => {
+  const checkDelete: Strategy["checkDelete"] = ({ metadata }) => {
+    if (metadata.name === "a") throw forbidden({ group: "", resource: "things" }, "a", "kept");
+  };
+  using s = await start({}, { checkDelete });
+  await s.put("b");
+  const { entries } = await s.removeAll("ns");
+  expect(entries.map(({ key }) => key)).toEqual(["ns/b"]);
+  expect(await s.stored()).toBeDefined();
 });

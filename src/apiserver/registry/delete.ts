@@ -2,7 +2,7 @@
 // (k8s.io/apiserver/pkg/registry/rest/delete.go and .../generic/registry/store.go).
 
 import { addSeconds, timestamp } from "../../api/rules/time.ts";
-import { invalid, notFound } from "../../api/status.ts";
+import { invalid, notFound, StatusError } from "../../api/status.ts";
 import { ErrorList } from "../../api/validation/errors.ts";
 import type { ListOptions } from "../../client/transport.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
@@ -90,12 +90,11 @@ function finalizersFor(
   options: DeleteOptions,
   { resources }: Registry,
 ): readonly string[] {
-  const { finalizers: existing = [], deletionTimestamp } = object.metadata;
+  const { finalizers: before = [], deletionTimestamp } = object.metadata;
   const { cleanupFinalizer } = strategy;
-  const before =
-    cleanupFinalizer && !deletionTimestamp && !existing.includes(cleanupFinalizer)
-      ? [...existing, cleanupFinalizer]
-      : existing;
+  // As upstream, the first deletion of a CRD ignores the policy.
+  if (cleanupFinalizer && !deletionTimestamp)
+    return before.includes(cleanupFinalizer) ? before : [...before, cleanupFinalizer];
   if (resources.settings?.enableGarbageCollector === false) return before;
   const hasGcFinalizer = before.some((f) => f === ORPHAN || f === FOREGROUND);
   const policy =
@@ -280,7 +279,20 @@ export async function remove(
   return { entry: await loadServedView(resource, entry), deletedImmediately };
 }
 
-/** Deletes the objects that match a selection, and returns them. */
+function isDeletable({ strategy }: Resource, { object }: Entry): boolean {
+  try {
+    strategy.checkDelete?.(object as Stored);
+    return true;
+  } catch (error) {
+    if (error instanceof StatusError) return false;
+    throw error;
+  }
+}
+
+/**
+ * Deletes the objects that match a selection, and returns them. Skips those that must never be
+ * deleted, such as system PriorityClasses.
+ */
 export async function removeCollection(
   registry: Registry,
   resource: Resource,
@@ -292,7 +304,8 @@ export async function removeCollection(
 ): Promise<ListResult> {
   checkDeleteOptions(options);
   const found = await list(resource, namespace, selection, undefined, shard);
-  const queue = [...found.entries];
+  const entries = found.entries.filter((entry) => isDeletable(resource, entry));
+  const queue = [...entries];
   const worker = async () => {
     for (let e = queue.shift(); e; e = queue.shift()) {
       const { namespace: ns, name = "" } = e.object.metadata;
@@ -308,5 +321,5 @@ export async function removeCollection(
     registry.resources.settings?.deleteCollectionWorkers ??
     apiServerOptions.deleteCollectionWorkers.fallback;
   await Promise.all(Array.from({ length: Math.min(workers || 1, queue.length) }, worker));
-  return found;
+  return { ...found, entries };
 }

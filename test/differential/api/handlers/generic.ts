@@ -153,7 +153,23 @@ export const genericScenarios: Scenarios = {
   async "the deletion of a system PriorityClass"(api) {
     const path = "/apis/scheduling.k8s.io/v1/priorityclasses/system-node-critical";
     await api.until(path, ({ code }) => code === 200);
-    return outcome(await api.send("DELETE", `${path}?dryRun=All`));
+    return [
+      outcome(await api.send("DELETE", `${path}?dryRun=All`)),
+      outcome(await api.send("DELETE", "/apis/scheduling.k8s.io/v1/priorityclasses?dryRun=All")),
+    ];
+  },
+
+  async "propagation policies in the deletion of a CRD"(api) {
+    const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com";
+    const seen: unknown[] = [];
+    for (const policy of ["Foreground", "Orphan", "Background"]) {
+      const { metadata } = await api.must(
+        "DELETE",
+        `${path}?dryRun=All&propagationPolicy=${policy}`,
+      );
+      seen.push(metadata.finalizers);
+    }
+    return seen;
   },
 
   async "a policy's parameters that its author may not read"(api) {
