@@ -59,9 +59,20 @@ const groupMetrics = (set: MetricSet) => ({
   ),
 });
 
-function queueMetrics(queue: SchedulingQueue): string {
+function eventLabel(event: string, gates: FeatureGates): string {
+  if (!gates.has("UnscheduledPodEvents")) return event;
+  // An update that names what changed is one of the pod that it may move.
+  return event
+    .replace(/^UnschedulablePod(?=Update.)/, "TargetPod")
+    .replace(/^UnschedulablePod/, "UnscheduledPod");
+}
+
+function queueMetrics(queue: SchedulingQueue, gates: FeatureGates): string {
   const incoming = Object.entries(queue.incoming).flatMap(([name, counts]) =>
-    Array.from(counts, ([event, count]): Sample => [{ event, queue: name }, count]),
+    Array.from(
+      counts,
+      ([event, count]): Sample => [{ event: eventLabel(event, gates), queue: name }, count],
+    ),
   );
   const rejected = new MetricSet();
   const unschedulable = rejected.gauge(
@@ -238,7 +249,7 @@ export class Metrics {
     this.#groups?.algorithmLatency.series();
     return (
       this.#set.text() +
-      queueMetrics(this.#sources.queue()) +
+      queueMetrics(this.#sources.queue(), this.#gates) +
       (this.#sources.kernel ? kernelMetrics(this.#sources.kernel) : "") +
       this.requests.text() +
       componentMetrics(this.#gates)

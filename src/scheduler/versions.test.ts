@@ -55,3 +55,18 @@ test.each([
     expect(JSON.stringify(await c.refused("p"))).toContain(wanted);
   },
 );
+
+test.each([
+  ["1.36", "UnschedulablePodAdd"],
+  ["1.37", "UnscheduledPodAdd"],
+] as const)(
+  "in %s, a new pod enters the queue by the event %s",
+  async (kubernetesVersion, event) => {
+    await using c = await clusterWith({ kubernetesVersion }, node("a"));
+    await c.create(pod("p"));
+    await c.bound("p");
+    expect(c.scheduler.metrics.text()).toContain(
+      `scheduler_queue_incoming_pods_total{event="${event}",queue="active"} 1`,
+    );
+  },
+);

@@ -110,6 +110,8 @@ export const versionChanges = {
   "1.37": {
     PodGroupV1beta1: "Workload and PodGroup are served as v1beta1.",
     DeviceTaintRuleV1: "DeviceTaintRule is served as v1.",
+    UnscheduledPodEvents:
+      "The scheduler's metrics name a pending pod's events UnscheduledPod and TargetPod, not UnschedulablePod.",
     StatefulSetErrorPerField: "Each changed immutable field of a StatefulSet gets its own error.",
     JobLabelsCheckedOnCreateOnly: "An update of a Job does not validate its generated labels.",
     ProviderIDChangedError: "Changing a Node's providerID is Invalid, not Forbidden.",

@@ -85,6 +85,22 @@ const metricDifferences: readonly Row<RegExp>[] = [
     reason: NOT_RECORDED,
   },
   {
+    accepts: [prefixes("informer_", OTHER_THAN_API_SERVER)],
+    difference: "No component has `informer_*`.",
+    reason: "They describe client-go's queue of changes. kubun's informers have none.",
+  },
+  {
+    accepts: [
+      prefixes(
+        "scheduler_(batch|get_node_hint|store_schedule_results|pod_scheduled_after_flush|queue_incoming_entities|queued_entities)",
+        "kube-scheduler",
+      ),
+    ],
+    difference:
+      "The scheduler has no metrics of its batches, or of pods that only a periodic retry moved. Those of its queue count pods, and not groups.",
+    reason: NOT_RECORDED,
+  },
+  {
     accepts: [prefixes("workqueue_", "kubelet|kube-scheduler")],
     difference: "The kubelet and the scheduler have no `workqueue_*`.",
     reason: "Upstream's describe the queues that reload certificates and rotate logs.",
@@ -92,7 +108,7 @@ const metricDifferences: readonly Row<RegExp>[] = [
   {
     accepts: [
       prefixes(
-        "endpoint_slice_ ephemeral_volume_ garbagecollector_ replicaset_controller_ resourceclaim_controller_ retroactive_ root_ca_ taint_eviction_ ttl_after_ " +
+        "clustertrustbundle_ device_taint_eviction_ horizontal_pod_autoscaler_ endpoint_slice_ ephemeral_volume_ garbagecollector_ replicaset_controller_ resourceclaim_controller_ retroactive_ root_ca_ taint_eviction_ ttl_after_ " +
           "job_controller_(job_finished_indexes|job_pods_creation|terminated_pods)_ node_collector_(unhealthy|update|zone)_",
         "kube-controller-manager",
       ),

@@ -14,7 +14,7 @@ import { startApiServer, type TestApiServer } from "../../../src/testing/api-ser
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { eventually, until } from "../../../src/testing/until.ts";
-import { upstreamProgram, versionsOf } from "../setup.ts";
+import { hasChange, upstreamProgram, versionsOf } from "../setup.ts";
 import { scrape, startProgram } from "./programs.ts";
 import { missingMetrics, printCoverage, Scrape } from "./scrape.ts";
 
@@ -125,7 +125,11 @@ const counted: readonly [source: keyof Side, name: string, labels?: Record<strin
   ["kube-scheduler", "scheduler_pending_pods"],
   ["kube-scheduler", "scheduler_schedule_attempts_total", { result: "scheduled" }],
   ["kube-scheduler", "scheduler_pod_scheduling_attempts_count"],
-  ["kube-scheduler", "scheduler_queue_incoming_pods_total", { event: "UnschedulablePodAdd" }],
+  [
+    "kube-scheduler",
+    "scheduler_queue_incoming_pods_total",
+    { event: hasChange("UnscheduledPodEvents") ? "UnscheduledPodAdd" : "UnschedulablePodAdd" },
+  ],
   [
     "kube-scheduler",
     "scheduler_framework_extension_point_duration_seconds_count",
