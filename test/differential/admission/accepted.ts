@@ -44,6 +44,11 @@ const accepted: readonly Accepted[] = [
     field: /request\.name(space)?$|^warnings.*-request': ([016]\b|.*request\.name)/,
   },
   {
+    reason: "Invalid managedFields are discarded at once, so the next mutator does not see them.",
+    step: /^patches: \w+: manager /,
+    field: /request\.object\.metadata\.managedFields$/,
+  },
+  {
     reason: "Mutators see the metadata that the server will store, whatever was sent or patched.",
     step: ANY,
     field: /request\.object\.metadata\.(uid|creationTimestamp|deletionTimestamp|namespace)$/,

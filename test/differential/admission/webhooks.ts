@@ -140,6 +140,7 @@ const patches: Scenario = async (t) => {
   await addWebhooks(t, "validating", { name: "last" });
   const path = t.path("configmaps");
   await t.prepare(post(path, named("old")));
+  const applier = { operation: "Apply", apiVersion: "v1" };
   const changes = {
     name: add("/metadata/name", "other"),
     generateName: add("/metadata/generateName", "gen-"),
@@ -151,6 +152,10 @@ const patches: Scenario = async (t) => {
     creationTimestamp: add("/metadata/creationTimestamp", "2020-01-01T00:00:00Z"),
     deletionTimestamp: add("/metadata/deletionTimestamp", "2020-01-01T00:00:00Z"),
     generation: add("/metadata/generation", 7),
+    "manager without an operation": add("/metadata/managedFields", [{}]),
+    "manager without a version": add("/metadata/managedFields", [{ operation: "Apply" }]),
+    "manager without a type": add("/metadata/managedFields", [applier]),
+    "manager of another type": add("/metadata/managedFields", [{ ...applier, fieldsType: "V2" }]),
     "unknown field": add("/other", 1),
     "empty map": add("/data", {}),
   };

@@ -1,6 +1,7 @@
 // Helpers shared by mutating webhooks and policies.
 import { decodeManagers } from "../../../api/apply/managers.ts";
 import { copy, deepEqual } from "../../../api/equal.ts";
+import type { ManagedFieldsEntry } from "../../../api/gen/meta/v1.ts";
 import { kindOf } from "../../../api/kinds/mod.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { MutableObject } from "../../model/object.ts";
@@ -11,6 +12,20 @@ import { fromMatchedVersion } from "./review.ts";
 
 const INVALID_MANAGED_FIELDS =
   ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating admission controller; please fix your requests";
+
+/** Why the first invalid entry cannot be decoded. */
+function problemOf(entries: readonly ManagedFieldsEntry[]): string {
+  const i = entries.findIndex((entry) => !decodeManagers([entry]));
+  const { operation, apiVersion, fieldsType } = entries[i]!;
+  const where = `in managed fields entry ${i}`;
+  if (operation !== "Apply" && operation !== "Update")
+    return "operation must be `Apply` or `Update`";
+  if (!apiVersion) return "apiVersion must not be empty";
+  if (!fieldsType) return `missing fieldsType ${where}`;
+  return fieldsType === "FieldsV1"
+    ? `invalid fieldsV1 ${where}`
+    : `invalid fieldsType ${JSON.stringify(fieldsType)} ${where}`;
+}
 
 /**
  * Tracks which webhooks or policies need reinvocation because the object changed after they ran.
@@ -67,8 +82,9 @@ export async function replaceObject(
   // A mutator does not see these in a new object.
   for (const field of request.old ? [] : (["uid", "creationTimestamp"] as const))
     object.metadata[field] = metadata[field];
-  if (!decodeManagers(object.metadata.managedFields)) {
-    request.context.warn?.(INVALID_MANAGED_FIELDS);
+  const entries = object.metadata.managedFields;
+  if (entries && !decodeManagers(entries)) {
+    request.context.warn?.(`${INVALID_MANAGED_FIELDS}: ${problemOf(entries)}`);
     object.metadata.managedFields = metadata.managedFields;
   }
   request.object = object;

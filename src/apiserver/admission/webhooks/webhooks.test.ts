@@ -581,5 +581,7 @@ test("an invalid patch is not the client's error, and invalid managedFields are 
     data: { a: "" },
   });
   expect(body.metadata.managedFields).toMatchObject([{ manager: "me", operation: "Update" }]);
-  expect(headers.get("warning")).toContain("invalid state after admission");
+  expect(headers.get("warning")).toMatch(
+    /invalid state after admission.*: operation must be `Apply` or `Update`/,
+  );
 });
