@@ -108,6 +108,8 @@ export const versionChanges = {
       "The Event for a volume on another node says 'Waiting for detach', not 'Multi-Attach error'.",
   },
   "1.37": {
+    ShortAudienceRefusal:
+      "The refusal of a node's token audience does not mention the pod's volumes.",
     PodGroupV1beta1: "Workload and PodGroup are served as v1beta1.",
     DeviceTaintRuleV1: "DeviceTaintRule is served as v1.",
     UnscheduledPodEvents:

@@ -134,7 +134,7 @@ test("a kubelet gets no tokens for other nodes' pods or for unused audiences", a
   );
   expect(
     await messageOf(new TokenManager(one).get(ownPod, { path: "token", audience: "vault" })),
-  ).toContain('audience "vault" not found in pod spec volume, system:node:one is not authorized');
+  ).toContain("system:node:one is not authorized to request tokens");
   const unbound = { metadata: {}, spec: { audiences: [] } };
   expect(
     await messageOf(

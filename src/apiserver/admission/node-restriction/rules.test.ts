@@ -33,7 +33,10 @@ async function verdictOn(line: string, object: object, given: Given = {}): Promi
   const [, operation, plural, group = "", subresource] =
     /^(\w+) (\w+)(?:\.([^/]+))?(?:\/(\w+))?$/.exec(line)!;
   const source: Partial<AdmissionSource> = {
-    gates: { enabled: (gate) => gates.includes(gate) } as AdmissionSource["gates"],
+    gates: {
+      enabled: (gate) => gates.includes(gate),
+      has: (change) => gates.includes(change),
+    } as AdmissionSource["gates"],
     get: async (_group, resource, namespace, name) =>
       cluster[namespace ? `${resource}/${namespace}/${name}` : `${resource}/${name}`] as KubeObject,
     allowed: async (attributes) => Bun.deepEquals(attributes, granted),
@@ -227,6 +230,12 @@ describe("a kubelet's token request", () => {
     expect(await ask(spec, usual)).toContain(verdict);
   });
 
+  test("for an unused audience has a shorter refusal from 1.37", async () => {
+    expect(await ask(vault, usual, { gates: [...gates, "ShortAudienceRefusal"] })).toEndWith(
+      'forbidden: system:node:one is not authorized to request tokens for audience "vault"',
+    );
+  });
+
   test("is refused for another node's pod", async () => {
     expect(await ask({}, podOn("two"))).toContain("scheduled on a different node");
   });
@@ -268,12 +277,15 @@ describe("a kubelet's token request", () => {
     [projecting({ configMap: {} }, { serviceAccountToken: { audience: "vault" } }), ADMITTED],
     [{ csi: { driver: "secrets" } }, ADMITTED],
     [{ csi: { driver: "disks" } }, UNUSED],
-    [{ csi: { driver: "absent" } }, UNUSED],
+    [
+      { csi: { driver: "absent" } },
+      'audience "vault": csidriver.storage.k8s.io "absent" not found',
+    ],
     [{ gcePersistentDisk: {} }, ADMITTED],
     [claim("bound"), ADMITTED],
     [claim("pending"), UNUSED],
-    [claim("lost"), UNUSED],
-    [claim("absent"), UNUSED],
+    [claim("lost"), 'error validating audience "vault": persistentvolume "gone" not found'],
+    [claim("absent"), 'persistentvolumeclaim "absent" not found'],
   ])("for an audience, with the volume %j: %s", async (volume, verdict) => {
     const pod = podOn("one", { volumes: [{ emptyDir: {} }, volume] });
     expect(await ask(vault, pod, { cluster })).toContain(verdict);

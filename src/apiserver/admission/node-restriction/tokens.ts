@@ -4,7 +4,7 @@ import type * as authentication from "../../../api/gen/authentication/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
 import { pvcNameOf } from "../../../api/rules/pod-references.ts";
-import type { AdmissionSource } from "../model/admission.ts";
+import { aggregateMessages } from "../../../api/status.ts";
 import { forbiddenError, mustGet, type NodeRequest } from "./rule.ts";
 
 export async function admitTokenRequest(nodeRequest: NodeRequest): Promise<void> {
@@ -26,7 +26,14 @@ export async function admitTokenRequest(nodeRequest: NodeRequest): Promise<void>
   if (!source.gates.enabled("ServiceAccountNodeAudienceRestriction")) return;
   const [audience = "", ...others] = spec.audiences ?? [];
   if (others.length > 0) throw refuse("node may only request 0 or 1 audiences");
-  if (await podUsesAudience(source, pod, audience)) return;
+  const missing: string[] = [];
+  const find: Find = async <T>(group: string, plural: string, name: string, namespace?: string) => {
+    const found = await source.get(group, plural, namespace, name);
+    const resource = [plural.replace(/s$/, ""), group].filter(Boolean).join(".");
+    if (!found) missing.push(`${resource} ${JSON.stringify(name)} not found`);
+    return found as T | undefined;
+  };
+  if (await podUsesAudience(find, pod, audience)) return;
   const { user } = request.context;
   const { name, namespace } = metadata;
   // An administrator can authorize more audiences (KEP-4412). The authorization check uses the
@@ -47,16 +54,27 @@ export async function admitTokenRequest(nodeRequest: NodeRequest): Promise<void>
     })
   )
     return;
+  const quoted = JSON.stringify(audience);
+  if (missing.length > 0)
+    throw refuse(
+      `error validating audience ${quoted}: ${aggregateMessages([...new Set(missing)])}`,
+    );
   throw refuse(
-    `audience ${JSON.stringify(audience)} not found in pod spec volume, ${user.name} is not authorized to request tokens for this audience`,
+    source.gates.has("ShortAudienceRefusal")
+      ? `${user.name} is not authorized to request tokens for audience ${quoted}`
+      : `audience ${quoted} not found in pod spec volume, ${user.name} is not authorized to request tokens for this audience`,
   );
 }
 
-async function podUsesAudience(
-  source: AdmissionSource,
-  pod: core.Pod,
-  audience: string,
-): Promise<boolean> {
+/** Gets an object. One that is missing may have named the audience, so the refusal reports it. */
+type Find = <T>(
+  group: string,
+  plural: string,
+  name: string,
+  namespace?: string,
+) => Promise<T | undefined>;
+
+async function podUsesAudience(find: Find, pod: core.Pod, audience: string): Promise<boolean> {
   for (const volume of pod.spec.volumes ?? []) {
     if (
       volume.projected?.sources?.some(
@@ -64,11 +82,9 @@ async function podUsesAudience(
       )
     )
       return true;
-    const name = await driverOf(source, pod, volume);
+    const name = await driverOf(find, pod, volume);
     if (!name) continue;
-    const driver = (await source.get("storage.k8s.io", "csidrivers", undefined, name)) as
-      | storage.CSIDriver
-      | undefined;
+    const driver = await find<storage.CSIDriver>("storage.k8s.io", "csidrivers", name);
     if (driver?.spec.tokenRequests?.some((r) => r.audience === audience)) return true;
   }
   return false;
@@ -94,20 +110,20 @@ function driverIn(volume: core.Volume | core.PersistentVolumeSpec): string | und
 
 /** The CSI driver of a pod's volume, if any. */
 async function driverOf(
-  source: AdmissionSource,
+  find: Find,
   pod: core.Pod,
   volume: core.Volume,
 ): Promise<string | undefined> {
   const name = pvcNameOf(pod, volume);
   if (!name) return driverIn(volume);
-  const claim = (await source.get("", "persistentvolumeclaims", pod.metadata.namespace, name)) as
-    | core.PersistentVolumeClaim
-    | undefined;
+  const { namespace } = pod.metadata;
+  const claim = await find<core.PersistentVolumeClaim>(
+    "",
+    "persistentvolumeclaims",
+    name,
+    namespace,
+  );
   const bound = claim?.spec?.volumeName;
-  const found =
-    bound &&
-    ((await source.get("", "persistentvolumes", undefined, bound)) as
-      | core.PersistentVolume
-      | undefined);
+  const found = bound && (await find<core.PersistentVolume>("", "persistentvolumes", bound));
   return found ? driverIn(found.spec) : undefined;
 }
