@@ -30,3 +30,11 @@ describe.each([
       );
   });
 });
+
+test("AES-GCM reports a changed value in Go's words", () => {
+  const cipher = aesGcm(new Uint8Array(32));
+  const sealed = cipher.seal(place, Buffer.from("plain"));
+  expect(() => cipher.open(place, sealed.subarray(0, -1))).toThrow(
+    "cipher: message authentication failed",
+  );
+});

@@ -32,7 +32,11 @@ export function aesGcm(secret: Bytes): Cipher {
       })
         .setAAD(key)
         .setAuthTag(sealed.subarray(end));
-      return Buffer.concat([cipher.update(sealed.subarray(NONCE_LENGTH, end)), cipher.final()]);
+      try {
+        return Buffer.concat([cipher.update(sealed.subarray(NONCE_LENGTH, end)), cipher.final()]);
+      } catch (error) {
+        throw new Error("cipher: message authentication failed", { cause: error });
+      }
     },
   };
 }

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { KeyManagementService } from "../../rpc/gen/kms/v2_pb.ts";
+import { Code, RpcError } from "../../rpc/model/types.ts";
 import { createRpcServer, service } from "../../rpc/server.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
@@ -60,6 +61,37 @@ test("one server decrypts another's KMS-encrypted values in lists and watches", 
     });
     expect([health.status, await health.text()]).toEqual([200, "ok"]);
   } finally {
+    await plugin.close();
+    rmSync(dir, { recursive: true, force: true });
+  }
+});
+
+test("the health check names each failing KMS plugin by its position, with its gRPC code", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "kubun-kms-"));
+  const socket = join(dir, "kms.sock");
+  const refuse = (): never => {
+    throw new RpcError(Code.FailedPrecondition, "locked");
+  };
+  const plugin = await createRpcServer({
+    services: [service(KeyManagementService, { status: refuse, encrypt: refuse, decrypt: refuse })],
+  }).listen({ unix: socket });
+  const path = join(dir, "config.yaml");
+  const providers = ["a", "b"].map(
+    (name) => `{kms: {apiVersion: v2, name: ${name}, endpoint: "unix://${socket}", timeout: 5m}}`,
+  );
+  writeFileSync(
+    path,
+    `{kind: EncryptionConfiguration, apiVersion: apiserver.config.k8s.io/v1, resources: [{resources: [secrets], providers: [${providers}]}]}`,
+  );
+  const clock = new SimulatedClock();
+  const encryption = await Encryption.open({ path, reload: false, clock });
+  try {
+    const why = "rpc error: code = FailedPrecondition desc = locked";
+    expect(await encryption.healthError()).toBe(`[kms-provider-0: ${why}, kms-provider-1: ${why}]`);
+    await clock.advance(3000);
+    expect(await encryption.healthError()).toContain(`for KMS Provider b, error: ${why}]`);
+  } finally {
+    encryption.close();
     await plugin.close();
     rmSync(dir, { recursive: true, force: true });
   }

@@ -56,6 +56,11 @@ const socketOf = (endpoint: string): string =>
 
 const decode = (sealed: Bytes): EncryptedObject => fromBinary(EncryptedObjectSchema, sealed);
 
+const messageOf = (error: Error): string =>
+  error instanceof RpcError
+    ? `rpc error: code = ${Code[error.code]} desc = ${error.message}`
+    : error.message;
+
 export class KmsPlugin {
   readonly name: string;
   /** Milliseconds that a call may take. */
@@ -73,6 +78,8 @@ export class KmsPlugin {
   #writableUntil = 0;
   #version: string | undefined;
   #healthError: string | undefined = "not checked yet";
+  /** Set if the last Status call itself failed. */
+  #statusError: string | undefined;
   #statusExpires = 0;
   #probing: Promise<void> | undefined;
   #stopPolling: (() => void) | undefined;
@@ -109,20 +116,23 @@ export class KmsPlugin {
    * if the plugin's key ID changed.
    */
   async checkHealth(): Promise<string | undefined> {
-    if (this.#clock.elapsed() >= this.#statusExpires) {
-      this.#probing ??= this.#probe().finally(() => {
-        this.#probing = undefined;
-      });
-      await this.#probing;
-    }
+    // As upstream, a cached failure of Status is reported without its context.
+    if (this.#clock.elapsed() < this.#statusExpires) return this.#statusError ?? this.#healthError;
+    this.#probing ??= this.#probe().finally(() => {
+      this.#probing = undefined;
+    });
+    await this.#probing;
     return this.#healthError;
   }
 
   async #probe(): Promise<void> {
+    let hasStatus = false;
     try {
       const { healthz, version, keyId } = await this.#call("Status", (options) =>
         this.#client.status({}, options),
       );
+      hasStatus = true;
+      this.#statusError = undefined;
       // As upstream, writes remain allowed as long as the key ID is valid, even if the plugin
       // reports that it is unhealthy.
       const keyError = await this.#useKey(keyId).catch((error: Error) => error);
@@ -135,7 +145,11 @@ export class KmsPlugin {
       if (keyError) throw keyError;
       this.#healthError = undefined;
     } catch (error) {
-      const problem = `kmsv2 Provider ${this.name} is not healthy, error: ${(error as Error).message}`;
+      const why = messageOf(error as Error);
+      const problem = hasStatus
+        ? `kmsv2 Provider ${this.name} is not healthy, error: ${why}`
+        : `failed to perform status section of the healthz check for KMS Provider ${this.name}, error: ${why}`;
+      if (!hasStatus) this.#statusError = why;
       if (problem !== this.#healthError)
         log.error("KMS plugin health check failed", error, { plugin: this.name });
       this.#healthError = problem;

@@ -1,5 +1,6 @@
 // Encryption at rest (--encryption-provider-config), in kube-apiserver's storage format.
 
+import { aggregateMessages } from "../../api/status.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
@@ -37,10 +38,11 @@ interface LoadedConfig {
 }
 
 async function checkPlugins({ plugins }: LoadedConfig): Promise<string | undefined> {
-  return (
-    (await Promise.all(plugins.map((plugin) => plugin.checkHealth()))).filter(Boolean).join(", ") ||
-    undefined
+  const results = await Promise.all(plugins.map((plugin) => plugin.checkHealth()));
+  const problems = results.flatMap((problem, i) =>
+    problem ? `kms-provider-${i}: ${problem}` : [],
   );
+  return problems.length > 0 ? aggregateMessages(problems) : undefined;
 }
 
 /** The time within which all running KMS calls finish, in milliseconds. */

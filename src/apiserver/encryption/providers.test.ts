@@ -88,7 +88,7 @@ test("a value that can't be read tells a missing provider from a wrong key", asy
   expect(() => transformers.open(place, plain)).toThrow("lacks the provider identity");
   expect(() => transformers.open(place, otherName!)).toThrow("lacks its key");
   expect(() => transformers.open(place, otherName!)).toThrow(MissingProviderError);
-  expect(() => transformers.open(place, otherSecret!)).toThrow("unable to authenticate data");
+  expect(() => transformers.open(place, otherSecret!)).toThrow("message authentication failed");
 });
 
 test("only a value of the first key is current, even if another key has the same name", async () => {
