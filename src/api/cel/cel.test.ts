@@ -174,6 +174,8 @@ test.each([
   ["1 / (self.replicas - 3) == 1", "division by zero"],
   ["9223372036854775807 + self.replicas > 0", "integer overflow"],
   ["self.limit > 5", "no such overload"],
+  ["dyn(null).all(x, true)", "got 'types.Null', expected iterable type"],
+  ["dyn(1).all(k, v, true)", "unsupported comprehension range type: types.Int"],
   [
     "duration(self.name) == duration('1s')",
     "type conversion error from 'string' to 'google.protobuf.Duration'",

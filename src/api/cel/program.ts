@@ -26,6 +26,17 @@ import {
   type Value,
 } from "./model/values.ts";
 
+/** cel-go names a scalar by its Go type, such as types.Null. */
+function notIterable(type: string, hasTwoVariables: boolean): CelError {
+  const name = /^(null|bool|int|uint|double|string|bytes)(?:_type)?$/.exec(type)?.[1];
+  const shown = name ? `types.${name[0]!.toUpperCase()}${name.slice(1)}` : type;
+  return new CelError(
+    hasTwoVariables
+      ? `unsupported comprehension range type: ${shown}`
+      : `got '${shown}', expected iterable type`,
+  );
+}
+
 /** Aborts the evaluation. Unlike a CelError, it is not absorbed by "||" or "&&". */
 export class CostExceeded extends Error {
   override name = "CostExceeded";
@@ -345,7 +356,7 @@ class Compiler {
       const iterable = range(frame);
       const items =
         iterable instanceof List ? iterable.items : isMap(iterable) ? iterable.keys() : undefined;
-      if (!items) throw new CelError(`got '${runtimeType(iterable).name}', expected iterable type`);
+      if (!items) throw notIterable(runtimeType(iterable).name, second !== undefined);
       const { locals } = frame;
       // Accumulators are mutated, so each evaluation needs a new one.
       const initial =
