@@ -28,11 +28,8 @@ function validateImmutable(
 ): void {
   for (const field of kind.immutable) {
     const value = fieldAt(object, field);
-    if (deepEqual(value, fieldAt(old, field))) continue;
-    // The stored object may lack a default that every update gets, as after a gate was turned on.
-    const defaulted = copy(old);
-    kind.defaults?.(defaulted, errors.gates);
-    if (!deepEqual(fieldAt(withoutEmptyFields(object), field), fieldAt(defaulted, field)))
+    const before = fieldAt(old, field);
+    if (!deepEqual(value, before) && !deepEqual(fieldAt(withoutEmptyFields(object), field), before))
       errors.invalid(field, value, IMMUTABLE);
   }
 }
@@ -75,6 +72,19 @@ function check(
 
 const textOf = ({ field, message }: FieldError) => `${field}: ${message}`;
 
+function checkUpdate(
+  kind: ValidatedKind,
+  object: KubeObject,
+  old: KubeObject,
+  subresource: string,
+  gates: FeatureGates,
+): FieldError[] {
+  const found = check(kind, object, old, subresource, gates);
+  if (found.length === 0) return found;
+  const before = new Set(check(kind, old, old, subresource, gates).map(textOf));
+  return found.filter((e) => !before.has(textOf(e)));
+}
+
 /**
  * Validates a defaulted object for a create or an update. Errors that the stored object already has
  * are ignored (ratcheting), because an older version may have accepted it.
@@ -87,8 +97,14 @@ export function validate(
   subresource: string,
   gates: FeatureGates,
 ): FieldError[] {
-  const found = check(kind, object, old, subresource, gates);
-  if (!old || found.length === 0) return found;
-  const before = new Set(check(kind, old, old, subresource, gates).map(textOf));
-  return found.filter((e) => !before.has(textOf(e)));
+  if (!old) return check(kind, object, old, subresource, gates);
+  const found = checkUpdate(kind, object, old, subresource, gates);
+  if (found.length === 0 || !kind.defaults) return found;
+  // The stored object may lack a default that every update gets, if an older version wrote it or a
+  // gate was off. Upstream applies defaults to each object that it reads.
+  const defaulted = copy(old);
+  kind.defaults(defaulted, gates);
+  return deepEqual(defaulted, old)
+    ? found
+    : checkUpdate(kind, object, defaulted, subresource, gates);
 }

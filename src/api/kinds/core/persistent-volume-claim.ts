@@ -51,6 +51,8 @@ function validateUpdate(
     errors.invalid(`metadata.annotations.${STORAGE_CLASS_ANNOTATION}`, annotation ?? "", IMMUTABLE);
   const immutablePart = (spec: core.PersistentVolumeClaimSpec): object => ({
     ...spec,
+    // A PVC from before dataSourceRef existed gets it with its next update.
+    dataSourceRef: spec.dataSourceRef ?? spec.dataSource,
     ...(!old.spec.volumeName && { volumeName: undefined }),
     ...(setsStorageClass && { storageClassName: undefined }),
     ...(old.status?.phase === "Bound" && {
