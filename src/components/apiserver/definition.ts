@@ -30,7 +30,7 @@ export const apiServerDefinition = {
     "secure-port": integer("N", 6443, "HTTPS port of the API; 0 picks a free port", [0, 65_535]),
     "advertise-address": optionalText(
       "IP",
-      "IP address at which the cluster reaches this API server (default: the address of the default interface)",
+      "IP address at which the cluster reaches this API server (default: --bind-address, or the address of the default interface if that is unspecified; none if it is loopback, and the kubernetes Service then has no endpoints)",
     ),
     "tls-cert-file": text(
       "FILE",
