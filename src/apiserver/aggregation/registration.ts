@@ -10,7 +10,7 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
-import { WorkQueue } from "../../client/workqueue.ts";
+import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { logger } from "../../platform/log.ts";
 import type { MutableObject } from "../model/object.ts";
 import { loopbackUser, type RequestContext } from "../model/request.ts";
@@ -22,6 +22,8 @@ import { localAvailability, withAvailable } from "./availability.ts";
 
 /** Marks an APIService that the server syncs at startup ("onstart") or continuously ("true"). */
 const AUTOMANAGED_LABEL = "kube-aggregator.kubernetes.io/automanaged";
+/** In milliseconds. */
+const UNREADABLE_RETRY_INTERVAL = 1000;
 const loopbackContext: RequestContext = { user: loopbackUser, fieldManager: "kube-apiserver" };
 
 const localService = (
@@ -128,13 +130,17 @@ export class AutoRegisterController {
     await update(this.#registry, this.#services, loopbackContext, undefined, name, () => restored);
   }
 
-  async #reconcile(name: string): Promise<void> {
+  async #reconcile(name: string): Promise<Outcome> {
     const at = name.indexOf(".");
     const [version, group] = [name.slice(0, at), name.slice(at + 1)];
     const found = this.#services.watchCache.get(name)?.object as
       | apiregistration.APIService
       | undefined;
     const isServed = this.#isServed(group, version);
+    const isStale = !isServed && found && isManaged(found);
+    // A CRD that cannot be read may serve this version.
+    if (isStale && this.#crds.watchCache.unreadable.size > 0)
+      return { requeueAfter: UNREADABLE_RETRY_INTERVAL };
     const desired = localService(group, version, "true", crdPriority);
     try {
       if (isServed && found?.metadata.labels?.[AUTOMANAGED_LABEL] === "true")
@@ -147,7 +153,7 @@ export class AutoRegisterController {
           undefined,
           desired as unknown as MutableObject,
         );
-      else if (!isServed && found && isManaged(found))
+      else if (isStale)
         await remove(this.#registry, this.#services, loopbackContext, undefined, name, {
           preconditions: {
             uid: found.metadata.uid,
