@@ -186,3 +186,85 @@ test("a CRD that is stored as v1beta1 keeps its schema, subresources and columns
     expect(code).toBe(422);
   });
 });
+
+test.each(Object.entries(encoders))(
+  "a PVC that was stored as %s before it had volumeMode and dataSourceRef can be updated",
+  async (_, encode) => {
+    const store = new MemoryStore();
+    const value = encode({
+      apiVersion: "v1",
+      kind: "PersistentVolumeClaim",
+      metadata: { ...metadata, namespace: "default" },
+      spec: {
+        accessModes: ["ReadWriteOnce"],
+        resources: { requests: { storage: "1Gi" } },
+        dataSource: { apiGroup: null, kind: "PersistentVolumeClaim", name: "source" },
+      },
+    } as Stored);
+    const key = Buffer.from("/registry/persistentvolumeclaims/default/old");
+    await store.txn([], [{ type: "put", key, value }]);
+    await using server = await startApiServer({ store });
+    const path = "/api/v1/namespaces/default/persistentvolumeclaims/old";
+    const patch = (body: object) =>
+      server.call("PATCH", path, body, "application/merge-patch+json");
+    expect((await patch({ spec: { volumeMode: "Block" } })).code).toBe(422);
+    expect((await patch({ spec: { dataSource: { name: "other" } } })).code).toBe(422);
+    expect((await patch({ metadata: { labels: { a: "b" } } })).body.spec).toMatchObject({
+      volumeMode: "Filesystem",
+      dataSourceRef: { name: "source" },
+    });
+  },
+);
+
+test.each([
+  ["10.96.0.0/16", "10.96.0.0/16,fd96::/112", "10.96.0.0/16,fd96::/112"],
+  ["10.96.0.0/16", "fd96::/112,10.96.0.0/16", "10.96.0.0/16"],
+  ["10.96.0.0/16,fd96::/112", "10.96.0.0/16", "10.96.0.0/16,fd96::/112"],
+])("the default ServiceCIDR of %s becomes, with the range %s, %s", async (before, range, after) => {
+  const store = new MemoryStore();
+  await (await startApiServer({ store, serviceCidr: before }))[Symbol.asyncDispose]();
+  await using server = await startApiServer({ store, serviceCidr: range });
+  const { body } = await server.call("GET", "/apis/networking.k8s.io/v1/servicecidrs/kubernetes");
+  expect(body.spec.cidrs.join()).toBe(after);
+});
+
+test("a Service that is stored without an IPAddress or defaults gets its address, and can be updated", async () => {
+  const store = new MemoryStore();
+  await using server = await startApiServer({ store, serviceCidr: "10.96.0.0/16" });
+  const service = {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { ...metadata, namespace: "default" },
+    spec: { clusterIP: "10.96.0.11", ports: [{ port: 81 }] },
+  };
+  const key = Buffer.from("/registry/services/specs/default/old");
+  await store.txn([], [{ type: "put", key, value: encoders.JSON(service) }]);
+  await eventually(async () => {
+    const { body } = await server.call("GET", "/apis/networking.k8s.io/v1/ipaddresses/10.96.0.11");
+    expect(body.spec?.parentRef).toMatchObject({ name: "old" });
+  });
+  const { body } = await server.call("PUT", "/api/v1/namespaces/default/services/old", service);
+  expect(body.spec).toMatchObject({ clusterIPs: ["10.96.0.11"], ipFamilies: ["IPv4"] });
+});
+
+test("the APIServices of CRDs are not deleted while a CRD cannot be read", async () => {
+  const store = new MemoryStore();
+  const key = Buffer.from("/registry/apiextensions.k8s.io/customresourcedefinitions/a.example.com");
+  await store.txn([], [{ type: "put", key, value: Buffer.from("damaged") }]);
+  await using server = await startApiServer({ store });
+  const services = "/apis/apiregistration.k8s.io/v1/apiservices";
+  await server.call("POST", services, {
+    apiVersion: "apiregistration.k8s.io/v1",
+    kind: "APIService",
+    metadata: {
+      name: "v1.example.com",
+      labels: { "kube-aggregator.kubernetes.io/automanaged": "true" },
+    },
+    spec: { group: "example.com", version: "v1", groupPriorityMinimum: 1000, versionPriority: 100 },
+  });
+  const get = () => server.call("GET", `${services}/v1.example.com`);
+  await eventually(async () => expect((await get()).body.status?.conditions).toHaveLength(1));
+  expect((await get()).code).toBe(200);
+  await store.txn([], [{ type: "delete", key }]);
+  await eventually(async () => expect((await get()).code).toBe(404));
+});

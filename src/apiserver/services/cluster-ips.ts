@@ -311,6 +311,21 @@ export class ClusterIps {
     });
   }
 
+  /**
+   * Calls back when a Service is written without an IPAddress, as by an API server that allocates
+   * from a bitmap. Returns a function that unsubscribes.
+   */
+  onAddressMissing(callback: () => void): () => void {
+    return this.#services.listen(({ type, entry }) => {
+      if (type === "DELETED") return;
+      // The rest of the transaction, which has the IPAddress, is not yet in the cache.
+      queueMicrotask(() => {
+        const ips = clusterIPsOf((entry.object as core.Service).spec);
+        if (ips.some((ip) => !this.#addresses.get(ip))) callback();
+      });
+    });
+  }
+
   /** The Service of each address in use. Reports those that cannot be repaired. */
   async #holders(): Promise<Map<string, Entry>> {
     const { warn, serviceCidrs } = this.#options;

@@ -1,4 +1,5 @@
 import { deepEqual } from "../../api/equal.ts";
+import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { formatAddress, formatNetwork, type Network, nthAddress } from "../../api/rules/ip.ts";
 import { isAlreadyExists, isConflict, isNotFound, isReason } from "../../api/status.ts";
@@ -60,6 +61,11 @@ export async function ensureObject(
   });
 }
 
+/** The only change that a ServiceCIDR allows is a second IP family. */
+function defaultCidrs(configured: string[], stored: string[] | undefined): string[] {
+  return !stored || deepEqual(stored, configured.slice(0, 1)) ? configured : stored;
+}
+
 /** Ensures that the default ServiceCIDR and the Service "kubernetes" exist. */
 export async function ensureKubernetesService(
   registry: Registry,
@@ -73,13 +79,13 @@ export async function ensureKubernetesService(
     registry,
     "networking.k8s.io",
     "servicecidrs",
-    {
+    (stored?: networking.ServiceCIDR) => ({
       kind: "ServiceCIDR",
       apiVersion: "networking.k8s.io/v1",
       metadata: { name },
-      spec: { cidrs: networks.map(formatNetwork) },
-    },
-    [],
+      spec: { cidrs: defaultCidrs(networks.map(formatNetwork), stored?.spec?.cidrs) },
+    }),
+    ["spec"],
   );
   await ensureObject(
     registry,

@@ -44,7 +44,7 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
   readonly #addressRepairs = new CoalescedTask(async () => {
     if (this.#seesAllServices) await this.#addresses.repair();
   });
-  #unsubscribe: (() => void) | undefined;
+  readonly #unsubscribers: (() => void)[] = [];
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(options: ServiceAllocationOptions) {
@@ -60,15 +60,17 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
   /** Repairs the allocations now and periodically. */
   async start(): Promise<void> {
     await this.repair();
-    this.#unsubscribe = this.#addresses.onAddressLost(
-      () => void this.#addressRepairs.call().catch(logFailure),
+    const repairAddresses = (): void => void this.#addressRepairs.call().catch(logFailure);
+    this.#unsubscribers.push(
+      this.#addresses.onAddressLost(repairAddresses),
+      this.#addresses.onAddressMissing(repairAddresses),
     );
     this.#timer = setInterval(() => void this.repair().catch(logFailure), REPAIR_INTERVAL);
     this.#timer.unref?.();
   }
 
   stop(): void {
-    this.#unsubscribe?.();
+    for (const undo of this.#unsubscribers.splice(0)) undo();
     clearInterval(this.#timer);
   }
 
