@@ -62,6 +62,15 @@ test("tables, partial objects, YAML and pretty JSON are served on request", asyn
   ).toBe(406);
 });
 
+test("a 406 is in the accepted format, if a Status can be", async () => {
+  const watch = (accept: string) =>
+    call("GET", "/api/v1/namespaces?watch=1", undefined, { accept });
+  const yaml = await watch("application/yaml");
+  expect([yaml.status, yaml.headers.get("content-type")]).toEqual([406, "application/yaml"]);
+  expect(yaml.text).toContain("reason: NotAcceptable\n");
+  expect((await watch("image/png")).json().reason).toBe("NotAcceptable");
+});
+
 test("a resource that cannot be listed has no table", async () => {
   const asTable = "application/json;as=Table;v=v1;g=meta.k8s.io";
   const review = { spec: { nonResourceAttributes: { path: "/", verb: "get" } } };

@@ -36,7 +36,7 @@ export class ErrorReply extends Reply {
       return textReply(404, "404 page not found\n");
     const { format = "json", pretty = true } =
       negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};
-    if (format !== "json" && code !== 406)
+    if (format !== "json")
       return new Reply(
         code,
         { ...headerFields, "content-type": mediaTypes[format] },

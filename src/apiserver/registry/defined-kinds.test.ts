@@ -191,10 +191,7 @@ test("a client that prefers protobuf gets JSON, and one that accepts nothing els
   const either = await ask(AT, `${protobuf},application/json`);
   expect([either.status, either.headers.get("content-type")]).toEqual([200, "application/json"]);
   const only = await ask(AT, protobuf);
-  expect([only.status, ((await only.json()) as { reason: string }).reason]).toEqual([
-    406,
-    "NotAcceptable",
-  ]);
+  expect([only.status, only.headers.get("content-type")]).toEqual([406, protobuf]);
   const table = await ask(AT, `${protobuf};as=Table;g=meta.k8s.io;v=v1`);
   expect(table.status).toBe(406);
 });
