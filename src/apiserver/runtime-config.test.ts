@@ -111,3 +111,14 @@ test("turning off an API that only a later Kubernetes version has causes no warn
     runtimeConfigWarnings(config, resourceKinds, gatesOf({ kubernetesVersion: "1.36" })),
   ).toEqual([expect.stringContaining("missing.k8s.io/v1=false is ignored")]);
 });
+
+test("deleting a DeviceTaintRule returns the object as v1beta2, and a Status as v1", async () => {
+  await using s = await startApiServer({ runtimeConfig: parse("resource.k8s.io/v1beta2=true") });
+  for (const [version, kind] of Object.entries({ v1beta2: "DeviceTaintRule", v1: "Status" })) {
+    const rules = `/apis/resource.k8s.io/${version}/devicetaintrules`;
+    const spec = { taint: { key: "example.com/a", effect: "NoSchedule" } };
+    await s.call("POST", rules, { metadata: { name: "a" }, spec });
+    const { code, body } = await s.call("DELETE", `${rules}/a`);
+    expect([code, body.kind]).toEqual([200, kind]);
+  }
+});
