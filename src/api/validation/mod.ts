@@ -102,7 +102,7 @@ export function validate(
   if (found.length === 0 || !kind.defaults) return found;
   // The stored object may lack a default that every update gets, if an older version wrote it or a
   // gate was off. Upstream applies defaults to each object that it reads.
-  const defaulted = copy(old);
+  const defaulted = copy(old) as KubeObject;
   kind.defaults(defaulted, gates);
   return deepEqual(defaulted, old)
     ? found

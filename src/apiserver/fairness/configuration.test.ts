@@ -9,7 +9,7 @@ import {
   defaultSchemas,
   reconcileFlowControlObject,
 } from "./defaults.ts";
-import { FlowController } from "./fairness.ts";
+import { type FairnessSource, FlowController } from "./fairness.ts";
 
 const probes = defaultSchemas.find(({ metadata }) => metadata.name === "probes")!;
 

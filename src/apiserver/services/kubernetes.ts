@@ -62,7 +62,8 @@ export async function ensureObject(
 }
 
 /** The only change that a ServiceCIDR allows is a second IP family. */
-function defaultCidrs(configured: string[], stored: string[] | undefined): string[] {
+function defaultCidrs(configured: string[], existing?: KubeObject): string[] {
+  const stored = (existing as networking.ServiceCIDR | undefined)?.spec?.cidrs;
   return !stored || deepEqual(stored, configured.slice(0, 1)) ? configured : stored;
 }
 
@@ -79,11 +80,11 @@ export async function ensureKubernetesService(
     registry,
     "networking.k8s.io",
     "servicecidrs",
-    (stored?: networking.ServiceCIDR) => ({
+    (stored) => ({
       kind: "ServiceCIDR",
       apiVersion: "networking.k8s.io/v1",
       metadata: { name },
-      spec: { cidrs: defaultCidrs(networks.map(formatNetwork), stored?.spec?.cidrs) },
+      spec: { cidrs: defaultCidrs(networks.map(formatNetwork), stored) },
     }),
     ["spec"],
   );
