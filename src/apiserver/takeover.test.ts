@@ -268,3 +268,24 @@ test("the APIServices of CRDs are not deleted while a CRD cannot be read", async
   await store.txn([], [{ type: "delete", key }]);
   await eventually(async () => expect((await get()).code).toBe(404));
 });
+
+test("a CRD that is stored as v1beta1 with only spec.version is served without pruning", async () => {
+  const store = new MemoryStore();
+  const name = "gadgets.example.com";
+  const names = { plural: "gadgets", singular: "gadget", kind: "Gadget", listKind: "GadgetList" };
+  const value = encoders.JSON({
+    apiVersion: "apiextensions.k8s.io/v1beta1",
+    kind: "CustomResourceDefinition",
+    metadata: { ...metadata, name },
+    spec: { group: "example.com", version: "v1", scope: "Cluster", names },
+  } as Stored);
+  const key = Buffer.from(`/registry/apiextensions.k8s.io/customresourcedefinitions/${name}`);
+  await store.txn([], [{ type: "put", key, value }]);
+  await using server = await startApiServer({ store });
+  const gadget = { apiVersion: "example.com/v1", kind: "Gadget", metadata: { name: "g" }, size: 1 };
+  await eventually(async () =>
+    expect((await server.call("POST", "/apis/example.com/v1/gadgets", gadget)).body).toMatchObject(
+      gadget,
+    ),
+  );
+});

@@ -36,12 +36,14 @@ function conversionToV1({
 }
 
 function specToV1({
-  version: _,
+  version: name = "",
+  // Before Kubernetes 1.11, a CRD had one version, and before 1.15, nothing was pruned.
+  versions = [{ name, served: true, storage: true }],
+  preserveUnknownFields = true,
   validation,
   subresources,
   additionalPrinterColumns,
   selectableFields,
-  preserveUnknownFields,
   conversion,
   ...spec
 }: Spec): v1.CustomResourceDefinitionSpec {
@@ -53,7 +55,7 @@ function specToV1({
   };
   return {
     ...spec,
-    versions: spec.versions.map((version) => versionToV1({ ...version, ...common })),
+    versions: versions.map((version) => versionToV1({ ...version, ...common })),
     ...(conversion && { conversion: conversionToV1(conversion) }),
     ...(preserveUnknownFields && { preserveUnknownFields }),
   };
