@@ -114,9 +114,9 @@ test.each([
       await s.storage.waitForRevision(await s.store.put(key, { metadata: {}, ...parts }));
     }
   }
-  const objects = keys.map(({ key }) => s.watchCache.get(key)!.object as Record<string, unknown>);
+  const objects = keys.map(({ key }) => s.watchCache.get(key)!.object);
   for (const field of ["spec", "status"]) {
-    const parts = objects.map((object) => object[field]);
+    const parts: unknown[] = objects.map((object) => Reflect.get(object, field));
     expect(parts).toEqual(keys.map(({ app }) => ({ app })));
     expect(new Set(parts).size).toBe(2);
   }
