@@ -6,16 +6,17 @@ import { errorResponse } from "./panic-recovery.ts";
 
 const log = logger("kube-apiserver");
 
+/** Upstream's response has no content type, so this is what Go's clients show in its place. */
+const TIMED_OUT =
+  "the server was unable to return a response in the time allotted, but may still be processing the request";
+
 function answerTimeout(c: FilterContext): void {
   const incoming = c.env;
   const { state } = incoming;
   if (!state.requestedTimeout)
     log.error("Request timed out", undefined, { path: incoming.target, answered: false });
   state.isTimedOut = true;
-  replaceResponse(
-    c,
-    errorResponse(timeout("request did not complete within the allotted timeout"), incoming),
-  );
+  replaceResponse(c, errorResponse(timeout(TIMED_OUT), incoming));
   // The running handler sees this as a client disconnect. Any earlier, it would keep the response
   // from being sent.
   incoming.whenDone(() => incoming.bodyReader.failed());
@@ -42,6 +43,7 @@ export function withTimeoutForNonLongRunningRequests(limit: number): Filter {
       finish();
     };
     const requested = state.requestedTimeout;
+    state.deadline = performance.now() + Math.min(requested ?? limit, limit);
     const timer =
       requested !== undefined && requested < limit ? setTimeout(expire, requested) : undefined;
     deadlines.add(expire);

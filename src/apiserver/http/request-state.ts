@@ -52,6 +52,8 @@ export class RequestState {
   longRunning = false;
   /** Milliseconds, from `?timeout=`. */
   requestedTimeout: number | undefined;
+  /** When the client gets 504, as a value of `performance.now()`. */
+  deadline: number | undefined;
   /** The client has got 504, but the later filters or the handler may still be running. */
   isTimedOut = false;
   /** The owner of the credentials. Undefined if they were rejected, and for in-process clients. */

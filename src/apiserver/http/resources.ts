@@ -164,7 +164,7 @@ export async function handleResource(
   handler: VerbHandler,
 ): Promise<Reply> {
   const { incoming, target, verb, warnings } = request;
-  const { audit, markActive, waitTracker, requestInfo } = incoming.state;
+  const { audit, markActive, waitTracker, deadline, requestInfo } = incoming.state;
   let kind = api.kind(target);
   if (!kind) {
     // Another API server may already have reported the CRD as established.
@@ -177,6 +177,7 @@ export async function handleResource(
     audit,
     markActive,
     waitTracker,
+    deadline,
     warn: (text) => warnings.add(text),
   };
   let parsed: Parsed;

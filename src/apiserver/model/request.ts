@@ -65,6 +65,8 @@ export interface RequestContext {
    */
   readonly markActive?: (() => void) | undefined;
   readonly waitTracker?: WaitTracker;
+  /** When the client gets 504, as a value of `performance.now()`. */
+  readonly deadline?: number | undefined;
   /** Adds a `Warning` header to the response. */
   warn?(text: string): void;
 }

@@ -29,7 +29,7 @@ const configurationOf = (name: string, webhook?: object): KubeObject =>
     ],
   }) as KubeObject;
 
-/** The webhook "denying" denies every request, "down" cannot be called, and the others allow. */
+/** The webhook "denying" denies every request, "down" and "slow" fail, and the others allow. */
 class Webhooks extends PluginHarness {
   readonly called: string[] = [];
   readonly credentials: unknown[] = [];
@@ -43,6 +43,7 @@ class Webhooks extends PluginHarness {
       this.called.push(url!);
       this.credentials.push(credentials);
       if (url === "down") throw new Error("connection refused");
+      if (url === "slow") throw new Error("context deadline exceeded");
       const { request, ...review } = body as AdmissionReview;
       const response = { uid: request!.uid, allowed: url !== "denying" };
       return JSON.stringify({ ...review, response });
@@ -68,6 +69,29 @@ const staticOnes = (...names: string[]): WebhookSettings => ({
 });
 
 describe.each(["Mutating", "Validating"] as const)("a %s webhook", (type) => {
+  test("is not called after the request's deadline", async () => {
+    const hooks = new Webhooks(type, configurationOf("a", { failurePolicy: "Ignore" }));
+    const refusal = await hooks.run(hooks.secret({ deadline: performance.now() }));
+    expect([refusal?.code, hooks.called]).toEqual([504, []]);
+  });
+
+  test.each([
+    ["its own timeout", 5, undefined],
+    ["the request's deadline", 30, 504],
+  ])("that fails open and reaches %s (%d s) yields %p", async (_, timeoutSeconds, code) => {
+    const hook = configurationOf("slow", { failurePolicy: "Ignore", timeoutSeconds });
+    const hooks = new Webhooks(type, hook);
+    const refusal = await hooks.run(hooks.secret({ deadline: performance.now() + 20_000 }));
+    expect(refusal?.code).toBe(code);
+  });
+
+  test.each(["down", "allowing"])("(%s) that ends after the deadline gets 504", async (name) => {
+    const hooks = new Webhooks(type, configurationOf(name, { failurePolicy: "Ignore" }));
+    using now = spyOn(performance, "now");
+    now.mockImplementation(() => hooks.called.length * 2000);
+    expect((await hooks.run(hooks.secret({ deadline: 1000 })))?.code).toBe(504);
+  });
+
   test("is called only if its rules and conditions match", async () => {
     const hooks = new Webhooks(
       type,

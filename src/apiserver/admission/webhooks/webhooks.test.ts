@@ -18,7 +18,7 @@ const MAPS = "/api/v1/namespaces/default/configmaps";
 let s: TestApiServer;
 let hooks: Bun.Server<undefined>;
 let caBundle: string;
-const received: { path: string; request: AdmissionRequest }[] = [];
+const received: { path: string; timeout: string | null; request: AdmissionRequest }[] = [];
 /** The webhook's response for each path. */
 const answers: Record<
   string,
@@ -44,8 +44,8 @@ beforeAll(async () => {
     tls,
     async fetch(incoming) {
       const { request, ...review } = (await incoming.json()) as { request: AdmissionRequest };
-      const path = new URL(incoming.url).pathname;
-      received.push({ path, request });
+      const { pathname: path, searchParams } = new URL(incoming.url);
+      received.push({ path, timeout: searchParams.get("timeout"), request });
       const answer = await (answers[path]?.(request) ?? {});
       return answer instanceof Response
         ? answer
@@ -584,4 +584,14 @@ test("an invalid patch is not the client's error, and invalid managedFields are 
   expect(headers.get("warning")).toMatch(
     /invalid state after admission.*: operation must be `Apply` or `Update`/,
   );
+});
+
+test("a webhook's timeout ends with the request's ?timeout=", async () => {
+  const [long, short] = [{ timeoutSeconds: 30 }, { timeoutSeconds: 5 }];
+  await configure("mutating", "timed", webhook("long", long), webhook("short", short));
+  await s.call("POST", `${MAPS}?dryRun=All&timeout=19.9s`, { metadata: { name: "timed" } });
+  expect(received.map(({ timeout }) => timeout)).toEqual([
+    expect.stringMatching(/^(1\d|20)s$/),
+    "5s",
+  ]);
 });
