@@ -34,10 +34,14 @@ export function resourceRoutes(api: Api, connect: ConnectHandler): Routes {
       return handlers.handleResource(api, request, handler);
     };
 
-  const connectResource: RouteHandler = (c) => {
-    const { requestInfo, user, audit } = c.env.state;
+  const connectResource: RouteHandler = async (c) => {
+    const { requestInfo, user, audit, warnings } = c.env.state;
     const { target, query } = requestInfo;
-    return connect.handle({ incoming: c.env, context: { user, audit }, target: target!, query });
+    const context = { user, audit, warn: (text: string) => warnings.add(text) };
+    const reply = await connect.handle({ incoming: c.env, context, target: target!, query });
+    const fields = warnings.headerFields?.warning.flatMap((text) => ["warning", text]);
+    if (fields) c.env.state.addResponseHeaders(fields);
+    return reply;
   };
 
   const rejectMethod: handlers.VerbHandler = async (_, { verb, target }, { context }) => {

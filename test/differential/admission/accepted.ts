@@ -100,12 +100,6 @@ const accepted: readonly Accepted[] = [
     field: /^warnings\.b\\nc$/,
   },
   {
-    reason: "A CONNECT gets no warnings.",
-    step: /^variables: (proxy|exec)/,
-    field: /^warnings/,
-    ours: /^absent$/,
-  },
-  {
     reason: "A namespace's creationTimestamp has its declared type. Upstream passes a string.",
     step: /^values: /,
     field: /^warnings.*-namespace': ([45]\b|.*creationTimestamp)/,

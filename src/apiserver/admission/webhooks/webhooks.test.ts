@@ -595,3 +595,14 @@ test("a webhook's timeout ends with the request's ?timeout=", async () => {
     "5s",
   ]);
 });
+
+test("a CONNECT gets a webhook's warnings", async () => {
+  const rules = [{ ...rule, resources: ["services/proxy"], operations: ["CONNECT" as const] }];
+  await configure("validating", "warns", webhook("warns", { rules }));
+  answers["/warns"] = () => ({ warnings: ["careful"] });
+  const services = "/api/v1/namespaces/default/services";
+  const spec = { ports: [{ port: 80 }] };
+  await s.call("POST", services, { metadata: { name: "idle" }, spec });
+  const { code, headers } = await s.call("GET", `${services}/idle/proxy/`);
+  expect([code, headers.get("warning")]).toEqual([503, '299 - "careful"']);
+});
