@@ -1,6 +1,6 @@
 // The metrics of admission and of CEL rules, with upstream's names, labels and buckets.
 import { celSet } from "../../api/structural/metrics.ts";
-import { type Labels, MetricSet, type Series } from "../../platform/metrics.ts";
+import { type Labels, MetricSet, type ScalarMetric, type Series } from "../../platform/metrics.ts";
 import { WebhookFailures } from "./webhook-failures.ts";
 
 export type Phase = "admit" | "validate";
@@ -59,6 +59,18 @@ export class AdmissionMetrics {
     "apiserver_validating_admission_policy_check_duration_seconds",
     "Latency in seconds of admission policies whose validations failed.",
     [0.0000005, 0.001, 0.01, 0.1, 1],
+  );
+  readonly podSecurityEvaluations: ScalarMetric = this.#set.counter(
+    "pod_security_evaluations_total",
+    "Decisions of Pod Security. The modes audit and warn count only violations.",
+  );
+  readonly podSecurityExemptions: ScalarMetric = this.#set.counter(
+    "pod_security_exemptions_total",
+    "Requests whose namespace, user or RuntimeClass is exempt from Pod Security.",
+  );
+  readonly podSecurityErrors: ScalarMetric = this.#set.counter(
+    "pod_security_errors_total",
+    "Requests that Pod Security checked in a namespace with invalid labels.",
   );
 
   /** @param name a plugin's name; without it, the observer measures the whole phase */

@@ -64,12 +64,12 @@ const metricDifferences: readonly Row<RegExp>[] = [
       prefixes(
         "aggregator_discovery_ apiextensions_ apiserver_admission_step_admission_duration_seconds_summary apiserver_clusterip_repair_ apiserver_nodeport_repair_ " +
           "apiserver_flowcontrol_read_vs_write_ apiserver_kube_aggregator_x509_ apiserver_webhooks_x509_ apiserver_validation_(declarative|duplicate)_ " +
-          "apiserver_request_(aborts|body|filter|post_timeout|timestamp)_ field_validation_ kube_apiserver_ pod_security_ serviceaccount_",
+          "apiserver_request_(aborts|body|filter|post_timeout|timestamp)_ field_validation_ kube_apiserver_ serviceaccount_",
         "kube-apiserver",
       ),
     ],
     difference:
-      "The API server has no metrics of single filters, request bodies, validation, IP and port allocation, Pod Security, ServiceAccount tokens, OpenAPI and discovery updates, or outdated certificates of webhooks.",
+      "The API server has no metrics of single filters, request bodies, validation, IP and port allocation, ServiceAccount tokens, OpenAPI and discovery updates, or outdated certificates of webhooks.",
     reason: NOT_RECORDED,
   },
   {

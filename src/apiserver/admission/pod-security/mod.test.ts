@@ -290,3 +290,30 @@ describe("a namespace", () => {
     },
   );
 });
+
+test("the pod_security_* metrics count decisions, exemptions and invalid labels", async () => {
+  const versions = { "enforce-version": "v1.30", "audit-version": "v1.999" };
+  const cluster = new PluginHarness().store(
+    "v1/Namespace",
+    namespaceOf({ ...everyMode, ...versions }),
+    namespaceOf({ audit: "other" }, "invalid"),
+  );
+  const plugin = cluster.plugin(podSecurity, { PodSecurity: { defaults: {}, exemptions } });
+  const requests = [
+    cluster.request("v1/Pod", podOf()),
+    cluster.request("v1/Pod", podOf({}, { namespace: "exempt" })),
+    cluster.request("v1/Pod", podOf({}, { namespace: "invalid" })),
+    cluster.request("apps/v1/Deployment", deploymentOf()),
+  ];
+  for (const request of requests) await refusalOf(() => plugin.validate!(request));
+  const samples = cluster.source.metrics.text().match(/^pod_security_.* [1-9]$/gm)!;
+  expect(samples.map((line) => line.replace(/pod_security_|\w+=|"/g, "")).sort()).toEqual([
+    "errors_total{false,create,pod,} 1",
+    "evaluations_total{allow,enforce,privileged,latest,create,pod,} 1",
+    "evaluations_total{deny,audit,baseline,future,create,controller,} 1",
+    "evaluations_total{deny,audit,baseline,future,create,pod,} 1",
+    "evaluations_total{deny,enforce,baseline,v1.30,create,pod,} 1",
+    "evaluations_total{deny,warn,baseline,latest,create,controller,} 1",
+    "exemptions_total{create,pod,} 1",
+  ]);
+});

@@ -9,6 +9,7 @@ import type { ErrorList } from "../../../api/validation/errors.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionPluginFactory, AdmissionSource } from "../model/admission.ts";
 import type { PodSecurityDefaults } from "../model/configuration.ts";
+import { PodSecurityMetrics } from "./metrics.ts";
 import type { Violation } from "./rule.ts";
 import {
   arePrivileged,
@@ -45,10 +46,16 @@ const checks = () => import("./checks.ts");
 interface PluginContext extends Pick<AdmissionSource, "get" | "list" | "gates"> {
   readonly defaultPolicy: Policy;
   readonly exemptions: PodSecurityDefaults["exemptions"];
+  readonly metrics: PodSecurityMetrics;
 }
 
 const annotate = ({ context }: AdmissionRequest, key: string, value: string): void =>
   context.audit?.annotate(PREFIX + key, value);
+
+function exempt(request: AdmissionRequest, why: string, { metrics }: PluginContext): void {
+  annotate(request, "exempt", why);
+  metrics.exempted(request);
+}
 
 /** The policy of the request's namespace. Undefined if the namespace or the user is exempt. */
 async function policyFor(
@@ -57,11 +64,11 @@ async function policyFor(
 ): Promise<ReturnType<typeof policyOf> | undefined> {
   const { namespace = "" } = request.object.metadata;
   if (source.exemptions.namespaces.includes(namespace)) {
-    annotate(request, "exempt", "namespace");
+    exempt(request, "namespace", source);
     return undefined;
   }
   if (source.exemptions.usernames.includes(request.context.user.name)) {
-    annotate(request, "exempt", "user");
+    exempt(request, "user", source);
     return undefined;
   }
   const found = await source.get("", "namespaces", undefined, namespace);
@@ -71,10 +78,11 @@ async function policyFor(
 const hasExemptClass = ({ runtimeClassName }: core.PodSpec, source: PluginContext): boolean =>
   !!runtimeClassName && source.exemptions.runtimeClasses.includes(runtimeClassName);
 
-function annotateErrors(request: AdmissionRequest, { list }: ErrorList): void {
+function reportErrors(request: AdmissionRequest, { list }: ErrorList, source: PluginContext): void {
+  if (list.length === 0) return;
   const messages = list.map(({ field, message }) => `${field}: ${message}`);
-  if (messages.length > 0)
-    annotate(request, "error", `Failed to parse policy: ${aggregateMessages(messages)}`);
+  annotate(request, "error", `Failed to parse policy: ${aggregateMessages(messages)}`);
+  source.metrics.foundInvalidLabels(request);
 }
 
 /** Describes the violations of a pod or template, if any. */
@@ -93,21 +101,28 @@ async function wouldViolate(
 }
 
 async function warn(
-  { context, gates }: AdmissionRequest,
+  request: AdmissionRequest,
   policy: Policy,
+  { metrics }: PluginContext,
   ...pod: [core.PodTemplateSpec["metadata"], core.PodSpec]
 ): Promise<void> {
+  const { context, gates } = request;
   const text = context.warn && (await wouldViolate(policy.warn, gates, ...pod));
-  if (text) context.warn?.(text);
+  if (!text) return;
+  context.warn?.(text);
+  metrics.evaluated(request, policy, "warn", "deny");
 }
 
 async function audit(
-  { context, gates }: AdmissionRequest,
+  request: AdmissionRequest,
   policy: Policy,
+  { metrics }: PluginContext,
   ...pod: [core.PodTemplateSpec["metadata"], core.PodSpec]
 ): Promise<void> {
-  const text = context.audit && (await wouldViolate(policy.audit, gates, ...pod));
-  if (text) context.audit?.annotate("pod-security.kubernetes.io/audit-violations", text);
+  const text = await wouldViolate(policy.audit, request.gates, ...pod);
+  if (!text) return;
+  annotate(request, "audit-violations", text);
+  metrics.evaluated(request, policy, "audit", "deny");
 }
 
 /** An update is checked again only if it changes images or adds ephemeral containers. */
@@ -127,22 +142,25 @@ async function checkPod(request: AdmissionRequest, source: PluginContext): Promi
   if (!applied) return;
   const { policy, errors } = applied;
   const { enforce } = policy;
-  if (errors.list.length === 0 && arePrivileged(enforce, policy.audit, policy.warn))
+  if (errors.list.length === 0 && arePrivileged(enforce, policy.audit, policy.warn)) {
+    source.metrics.evaluated(request, policy, "enforce", "allow");
     return annotate(request, "enforce-policy", "privileged:latest");
+  }
   if (request.old && !isSignificant(request.object as core.Pod, request.old as core.Pod)) return;
-  if (hasExemptClass(spec, source)) return annotate(request, "exempt", "runtimeClass");
-  annotateErrors(request, errors);
+  if (hasExemptClass(spec, source)) return exempt(request, "runtimeClass", source);
+  reportErrors(request, errors, source);
   annotate(request, "enforce-policy", formatStandard(enforce));
-  await audit(request, policy, metadata, spec);
+  await audit(request, policy, source, metadata, spec);
   const { violations } = await checks();
   const found = violations(enforce, request.gates, metadata, spec);
+  source.metrics.evaluated(request, policy, "enforce", found.length ? "deny" : "allow");
   if (found.length)
     throw forbidden(
       { resource: "pods" },
       metadata.name ?? "",
       `violates PodSecurity ${JSON.stringify(formatStandard(enforce))}: ${formatViolations(found)}`,
     );
-  await warn(request, policy, metadata, spec);
+  await warn(request, policy, source, metadata, spec);
 }
 
 async function checkTemplate(
@@ -155,10 +173,10 @@ async function checkTemplate(
   if (!applied) return;
   const { policy, errors } = applied;
   if (errors.list.length === 0 && arePrivileged(policy.audit, policy.warn)) return;
-  if (hasExemptClass(spec, source)) return annotate(request, "exempt", "runtimeClass");
-  annotateErrors(request, errors);
-  await audit(request, policy, metadata, spec);
-  await warn(request, policy, metadata, spec);
+  if (hasExemptClass(spec, source)) return exempt(request, "runtimeClass", source);
+  reportErrors(request, errors, source);
+  await audit(request, policy, source, metadata, spec);
+  await warn(request, policy, source, metadata, spec);
 }
 
 async function checkNamespace(
@@ -251,7 +269,7 @@ async function existingPodWarnings(
 }
 
 export const podSecurity: AdmissionPluginFactory = (
-  { get, list, gates },
+  { get, list, gates, metrics },
   _settings,
   { PodSecurity: config },
 ) => {
@@ -265,6 +283,7 @@ export const podSecurity: AdmissionPluginFactory = (
     gates,
     defaultPolicy: policyOf(Object.fromEntries(labels)).policy,
     exemptions: { usernames, namespaces, runtimeClasses },
+    metrics: new PodSecurityMetrics(metrics),
   };
   return { validate: (request) => checkRequest(request, source) };
 };
