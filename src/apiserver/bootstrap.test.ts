@@ -89,3 +89,23 @@ test("nodes need no binding, and keep the one that earlier versions gave them", 
   const after = await start(store);
   expect((await after.get<rbac.ClusterRoleBinding>(target)).subjects).toEqual(subjects);
 });
+
+test.each([
+  ["false", ["staff"]],
+  ["true", ["staff", "system:authenticated", "system:unauthenticated"]],
+])("with autoupdate %s, system:public-info-viewer returns for %j", async (autoUpdate, names) => {
+  const store = new MemoryStore();
+  const before = await start(store);
+  const discovery = { ...bindings, name: "system:discovery" };
+  const viewer = { ...bindings, name: "system:public-info-viewer" };
+  const live = await before.get<rbac.ClusterRoleBinding>(discovery);
+  await before.update(discovery, {
+    ...live,
+    metadata: { ...live.metadata, annotations: { [AUTOUPDATE]: autoUpdate } },
+    subjects: [{ kind: "Group", name: "staff" }],
+  });
+  await before.delete(viewer);
+  const { subjects, roleRef } = await (await start(store)).get<rbac.ClusterRoleBinding>(viewer);
+  expect(subjects!.map(({ name }) => name)).toEqual(names);
+  expect(roleRef.name).toBe(viewer.name);
+});

@@ -13,7 +13,7 @@ import { logger } from "../platform/log.ts";
 import { randomUUID } from "../platform/uuid.ts";
 import { builtinServices, isBuiltinService } from "./aggregation/registration.ts";
 import { bootstrapRbac } from "./auth/bootstrap-roles.ts";
-import { reconcileRbacObject } from "./auth/reconcile.ts";
+import { inheritBinding, reconcileRbacObject } from "./auth/reconcile.ts";
 import {
   AUTOUPDATE,
   bootstrapFlowControlObjects,
@@ -72,6 +72,15 @@ function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Reso
   return resources.mustFind(group, version, plural);
 }
 
+/** As upstream, a missing system:public-info-viewer binding starts as a copy of system:discovery. */
+function withInheritedSubjects(wanted: KubeObject, resources: Resources): KubeObject {
+  const name = "system:public-info-viewer";
+  if (wanted.kind !== "ClusterRoleBinding" || wanted.metadata.name !== name) return wanted;
+  const { watchCache } = resourceFor(wanted, resources);
+  const source = watchCache.get("system:discovery");
+  return source && !watchCache.get(name) ? inheritBinding(source.object, wanted) : wanted;
+}
+
 /** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
 export async function bootstrap(
   resources: Resources,
@@ -82,7 +91,7 @@ export async function bootstrap(
   const services = builtinServices(now, resources.disabled);
   const all = [
     ...systemObjects(timestamp(now), gates),
-    ...startupObjects(gates, controllers),
+    ...startupObjects(gates, controllers).map((o) => withInheritedSubjects(o, resources)),
     ...services,
   ];
   // An aggregated role comes after the roles that it aggregates, and works before its controller runs.

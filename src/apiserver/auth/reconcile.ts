@@ -53,3 +53,14 @@ export function reconcileRbacObject(live: RbacObject, wanted: RbacObject): RbacO
   };
   return deepEqual(next, live) ? undefined : next;
 }
+
+/**
+ * A default binding that takes over another's subjects, labels and annotations. So a cluster that
+ * has restricted system:discovery does not get anonymous access back with system:public-info-viewer.
+ */
+export function inheritBinding(source: RbacObject, wanted: RbacObject): RbacObject {
+  const { labels, annotations } = source.metadata;
+  const metadata = { ...wanted.metadata, labels, annotations };
+  const inherited = { ...wanted, metadata, subjects: source.subjects };
+  return reconcileRbacObject(inherited, wanted) ?? inherited;
+}

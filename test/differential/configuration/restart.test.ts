@@ -19,6 +19,7 @@ const DEFAULT = "/api/v1/namespaces/default";
 const SCHEMAS = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 const LEVELS = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
 const RBAC = "/apis/rbac.authorization.k8s.io/v1";
+const VIEWER = `${RBAC}/clusterrolebindings/system:public-info-viewer`;
 
 const autoUpdate = (value: string | null): object => ({
   metadata: { annotations: { "apf.kubernetes.io/autoupdate-spec": value } },
@@ -46,10 +47,11 @@ async function editDefaults(side: Side): Promise<void> {
   const headers = { "content-type": "application/merge-patch+json" };
   for (const [path, body] of Object.entries(edits))
     expect((await side.send({ method: "PATCH", path, headers, body })).code).toBe(200);
+  expect((await side.send({ method: "DELETE", path: VIEWER })).code).toBe(200);
 }
 
 async function observeDefaults(side: Side): Promise<void> {
-  for (const path of Object.keys(edits)) {
+  for (const path of [...Object.keys(edits), VIEWER]) {
     const { metadata, spec, aggregationRule, subjects, rules } = (await side.send({ path })).body;
     const { annotations, labels, generation } = metadata;
     const hasRules = rules?.length > 0;
