@@ -74,3 +74,10 @@ test("a user's name is enough, and an empty one asks for nothing", () => {
   expect(parse("carol")).toStrictEqual({ name: "carol", groups: [] });
   expect(parse("")).toBeUndefined();
 });
+
+test("the refusal of a request without a user shows what it asked for", () => {
+  const request = requestOf("GET /api", { "impersonate-uid": "7", "impersonate-extra-a": "b" });
+  expect(() => parseImpersonationHeaders(request)).toThrow(
+    'UID:"7", Groups:[]string(nil), Extra:map[string][]string{"a":[]string{"b"}}} without',
+  );
+});

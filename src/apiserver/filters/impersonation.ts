@@ -19,8 +19,24 @@ export function parseImpersonationHeaders(incoming: Incoming): UserInfo | undefi
   const [uid] = utf8HeaderValues(incoming, "impersonate-uid");
   const extra = parseExtraHeaders(incoming, [EXTRA_PREFIX]);
   if (name) return { name, groups, ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) };
-  if (groups.length || uid || extra) throw badRequest("requested without impersonating a user");
-  return undefined;
+  if (!groups.length && !uid && !extra) return undefined;
+  const requested = inGoSyntax({ name: "", groups, uid, extra });
+  throw badRequest(`requested ${requested} without impersonating a user name`);
+}
+
+/** A user as upstream's error prints it. */
+function inGoSyntax({ name, uid = "", groups, extra = {} }: UserInfo): string {
+  const quoted = (text: string): string => JSON.stringify(text);
+  const literal = (type: string, items: readonly string[]): string =>
+    items.length > 0 ? `${type}{${items.join(", ")}}` : `${type}(nil)`;
+  const list = (texts: readonly string[]): string => literal("[]string", texts.map(quoted));
+  const pairs = Object.entries(extra).map(([key, values]) => `${quoted(key)}:${list(values)}`);
+  return literal("&user.DefaultInfo", [
+    `Name:${quoted(name)}`,
+    `UID:${quoted(uid)}`,
+    `Groups:${list(groups)}`,
+    `Extra:${literal("map[string][]string", pairs.sort())}`,
+  ]);
 }
 
 async function impersonate(
