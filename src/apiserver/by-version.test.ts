@@ -666,3 +666,16 @@ test("the reason of a refusal names its authorizer from 1.37", async () => {
   });
   expect(reasons).toEqual(["RBAC:", "RBAC:", "rbac:"]);
 });
+
+test("from 1.37, refusing a token for a webhook configuration names the gate", async () => {
+  const apiVersion = "admissionregistration.k8s.io/v1";
+  const boundObjectRef = { apiVersion, kind: "MutatingWebhookConfiguration", name: "a" };
+  const messages = await each(async (s) => {
+    const path = `${CORE}/serviceaccounts`;
+    await s.call("POST", path, { metadata: { name: "caller" } });
+    return (await s.call("POST", `${path}/caller/token`, { spec: { boundObjectRef } })).body
+      .message;
+  });
+  const plain = expect.stringMatching(/Kind=MutatingWebhookConfiguration$/);
+  expect(messages).toEqual([plain, plain, has("APIServerWebhookAuthenticationToken is disabled")]);
+});

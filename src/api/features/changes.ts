@@ -118,6 +118,7 @@ export const versionChanges = {
     JobLabelsCheckedOnCreateOnly: "An update of a Job does not validate its generated labels.",
     ProviderIDChangedError: "Changing a Node's providerID is Invalid, not Forbidden.",
     ImageReferenceInTemplates: "An image volume needs a reference in pod templates too.",
+    WebhookBoundTokens: "The refusal to bind a token to a webhook configuration names its gate.",
     EndPortErrorValue: "The error for a NetworkPolicy's endPort shows endPort, not port.",
     RoleRefImmutableError: "A changed roleRef is reported as immutable.",
     CSINodeStatus: "A CSINode has a status.",

@@ -18,6 +18,10 @@ const info = kindOf({ group: "authentication.k8s.io", version: "v1", kind: "Toke
 const DEFAULT_SECONDS = 3600;
 const plurals: Record<string, string> = { Pod: "pods", Secret: "secrets", Node: "nodes" };
 
+const isWebhookConfiguration = ({ apiVersion, kind = "" }: authn.BoundObjectReference): boolean =>
+  apiVersion === "admissionregistration.k8s.io/v1" &&
+  /^(Mutating|Validating)WebhookConfiguration$/.test(kind);
+
 async function resolveBoundObject(
   registry: Registry,
   namespace: string | undefined,
@@ -27,8 +31,11 @@ async function resolveBoundObject(
   const { kind = "", name = "", apiVersion = "" } = ref;
   const plural = Object.hasOwn(plurals, kind) ? plurals[kind] : undefined;
   const [version, group = ""] = apiVersion.split("/").reverse();
-  if (!plural || group)
-    throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kind}`);
+  if (!plural || group) {
+    const isGated = registry.gates.has("WebhookBoundTokens") && isWebhookConfiguration(ref);
+    const why = isGated ? " (feature gate APIServerWebhookAuthenticationToken is disabled)" : "";
+    throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kind}${why}`);
+  }
   if (!name) throw badRequest("Name parameter required.");
   const resource = registry.resources.mustFind("", "v1", plural);
   const { object } = await get(resource, kind === "Node" ? undefined : namespace, name);
