@@ -78,7 +78,7 @@ test("--authorization-mode takes each mode once", () => {
   const { parse } = apiServerOptions.authorizationModes;
   expect(parse("Node,RBAC")).toEqual(["Node", "RBAC"]);
   expect(() => parse("RBAC,RBAC")).toThrow('"RBAC" is specified more than once');
-  expect(() => parse("ABAC")).toThrow('"ABAC" must be one of Node, RBAC, AlwaysAllow');
+  expect(() => parse("Other")).toThrow('"Other" must be one of Node, RBAC, AlwaysAllow');
   expect(() => parse("")).toThrow("at least one mode");
 });
 

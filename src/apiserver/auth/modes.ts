@@ -22,6 +22,9 @@ const everything: Omit<SubjectRules, "incomplete"> = {
   nonResourceRules: [{ verbs: ["*"], nonResourceURLs: ["*"] }],
 };
 
+const isWebhook = (step: ChainAuthorizer): boolean =>
+  typeof step === "object" && !("rulesFor" in step);
+
 export class UnionAuthorizer {
   readonly #steps: () => readonly ChainAuthorizer[];
   readonly #node: NodeAuthorizer;
@@ -100,11 +103,13 @@ export class UnionAuthorizer {
     const steps = this.#steps();
     if (user.groups.includes(MASTERS_GROUP) || steps.includes("AlwaysAllow"))
       return { ...everything, incomplete: false };
-    const rules = steps.includes("RBAC") ? this.#rbac.rulesFor(user, namespace) : [];
+    const rules = steps.flatMap((step) => {
+      if (step === "RBAC") return this.#rbac.rulesFor(user, namespace);
+      return typeof step === "object" && "rulesFor" in step ? step.rulesFor(user, namespace) : [];
+    });
     const isNode = steps.includes("Node") && nodeNameOfUser(user) !== undefined;
     const problems = steps.flatMap((step) => {
-      if (typeof step === "object")
-        return "webhook authorizer does not support user rule resolution";
+      if (isWebhook(step)) return "webhook authorizer does not support user rule resolution";
       if (step === "RBAC") return this.#rbac.missingRoles(user, namespace);
       return step === "Node" && isNode
         ? "node authorizer does not support user rule resolution"
@@ -113,7 +118,7 @@ export class UnionAuthorizer {
     return {
       resourceRules: rules.filter((r) => r.resources?.length),
       nonResourceRules: rules.filter((r) => r.nonResourceURLs?.length),
-      incomplete: isNode || steps.some((s) => typeof s === "object"),
+      incomplete: isNode || steps.some(isWebhook),
       ...(problems.length > 0 && { evaluationError: aggregateMessages([...new Set(problems)]) }),
     };
   }

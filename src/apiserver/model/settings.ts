@@ -44,7 +44,7 @@ const goawayChance: Option<number> = {
   },
 };
 
-const modes = ["Node", "RBAC", "AlwaysAllow", "AlwaysDeny", "Webhook"] as const;
+const modes = ["Node", "RBAC", "AlwaysAllow", "AlwaysDeny", "ABAC", "Webhook"] as const;
 export type AuthorizationMode = (typeof modes)[number];
 
 function modeNamed(name: string): AuthorizationMode {

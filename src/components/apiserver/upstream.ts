@@ -23,7 +23,6 @@ export const unusedApiserverFlags: UnusedFlags = {
       "audit-log-batch-throttle-qps audit-log-truncate-max-batch-size",
     ignoredFlag(AUDIT_FILE),
   ),
-  "authorization-policy-file": rejectedFlag("ABAC is not supported; use Roles and ClusterRoles"),
   ...forFlags(
     "coordinated-leadership-lease-duration coordinated-leadership-renew-deadline coordinated-leadership-retry-period",
     ignoredFlag("coordinated leader election is not supported"),

@@ -4,12 +4,13 @@ import { parseDuration } from "../../../api/codec/time.ts";
 import { MetricSet } from "../../../platform/metrics.ts";
 import { readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
 import type { AuthorizationMode } from "../../model/settings.ts";
+import type { AbacAuthorizer } from "../abac/mod.ts";
 import { compileMatchConditions } from "./conditions.ts";
 import { type AuthorizerConfig, parseAuthorizationConfig } from "./config.ts";
 import { ReviewClient } from "./review-client.ts";
 import { AuthorizationWebhook } from "./webhook.ts";
 
-export type ChainAuthorizer = AuthorizationMode | AuthorizationWebhook;
+export type ChainAuthorizer = AuthorizationMode | AbacAuthorizer | AuthorizationWebhook;
 
 /** The defaults of authorizedTTL and unauthorizedTTL, in milliseconds. */
 const AUTHORIZED_TTL = 300_000;
