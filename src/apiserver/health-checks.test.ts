@@ -6,7 +6,7 @@ import { health } from "./http/health.ts";
 import type { CompleteOptions } from "./options.ts";
 import type { Storages } from "./storage/storages.ts";
 
-async function ask(path: string, hasStarted: boolean): Promise<string> {
+async function ask(path: string, hasStarted: boolean, query = "verbose"): Promise<string> {
   const storage = { checkHealth: () => undefined, checkReadiness: () => undefined };
   const storages = { all: [storage], ready: true } as unknown as Storages;
   const checks = healthChecks(
@@ -16,7 +16,7 @@ async function ask(path: string, hasStarted: boolean): Promise<string> {
     () => undefined,
     () => hasStarted,
   );
-  const reply = await health(path, new URLSearchParams("verbose"), checks, new HealthResults());
+  const reply = await health(path, new URLSearchParams(query), checks, new HealthResults());
   return `${reply?.status} ${reply?.payload}`;
 }
 
@@ -31,4 +31,10 @@ test("a slow start fails /healthz and /readyz, but not /livez", async () => {
   expect(await ask("/livez", false)).toStartWith("200 ");
   expect(await ask("/readyz/poststarthook/rbac/bootstrap-roles", false)).toStartWith("500 ");
   expect(await ask("/healthz", false)).toContain("[-]autoregister-completion failed");
+});
+
+test("excluding a check that does not exist gets a warning", async () => {
+  expect(await ask("/readyz", true, "verbose&exclude=b&exclude=ping&exclude=a")).toEndWith(
+    'cannot be excluded: no matches for "a","b"\nreadyz check passed\n',
+  );
 });

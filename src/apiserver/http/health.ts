@@ -27,14 +27,14 @@ export async function health(
   const named = single === undefined ? undefined : all.get(single);
   if (single !== undefined && !named) return undefined;
   const excluded = query.getAll("exclude");
+  const unmatched = new Set(excluded);
   const lines: string[] = [];
   let failed = 0;
   for (const [name, check] of single === undefined ? all : [[single, named!] as const]) {
     // Excluding etcd also excludes the per-resource overrides.
-    if (
-      excluded.includes(name) ||
-      excluded.includes(name.replace(/^etcd-override(-readiness)?-\d+$/, "etcd$1"))
-    ) {
+    const group = name.replace(/^etcd-override(-readiness)?-\d+$/, "etcd$1");
+    if (excluded.includes(name) || excluded.includes(group)) {
+      unmatched.delete(name);
       lines.push(`[+]${name} excluded: ok`);
       continue;
     }
@@ -48,6 +48,10 @@ export async function health(
       failed++;
       lines.push(`[-]${name} failed: reason withheld`);
     }
+  }
+  if (single === undefined && unmatched.size > 0) {
+    const names = [...unmatched].sort().map((name) => JSON.stringify(name));
+    lines.push(`warn: some health checks cannot be excluded: no matches for ${names.join()}`);
   }
   const verbose = query.has("verbose");
   if (failed) return textReply(500, `${lines.join("\n")}\n${kind} check failed\n`);
