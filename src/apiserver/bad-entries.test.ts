@@ -1,5 +1,6 @@
 // One bad object in etcd, or one watch that fails, must not affect other resources and clients.
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { Informer } from "../client/informer.ts";
 import { configMaps } from "../client/resources.ts";
 import type { Target } from "../client/transport.ts";
 import { MemoryStore } from "../store/memory.ts";
@@ -59,6 +60,35 @@ test("an object that cannot be decoded fails its lists and watches, until it is 
   const options = { ignoreStoreReadErrorWithClusterBreakingPotential: true };
   expect((await s.call("DELETE", `${path}/a`, options)).code).toBe(200);
   expect(await codesOf(path, `${path}/a`)).toEqual([200, 404]);
+});
+
+test("a list names up to 100 corrupt objects in a StorageReadError", async () => {
+  const path = "/api/v1/namespaces/damaged/limitranges";
+  for (const name of ["a", "b"]) await put(`limitranges/damaged/${name}`, "{");
+  expect((await s.call("GET", path)).body).toMatchObject({
+    code: 500,
+    reason: "StorageReadError",
+    message: expect.stringMatching(/^failed to read one or more limitranges .* \(and 1 more\)$/),
+    details: {
+      causes: ["a", "b"].map((name) => ({ field: `/registry/limitranges/damaged/${name}` })),
+    },
+  });
+  expect((await s.call("GET", `${path}/a`)).body.message).toMatch(
+    /StorageError: corrupt object.* object not decodable/,
+  );
+  for (let i = 0; i < 100; i++) await put(`limitranges/damaged/${i}`, "{");
+  const { causes } = (await s.call("GET", path)).body.details;
+  expect(causes.slice(100)).toMatchObject([{ reason: "FieldValueTooMany" }]);
+});
+
+test("an informer reports a collection with a corrupt object as unserved", async () => {
+  await put("configmaps/unreadable/a", "{");
+  const api = s.api.transport({ name: "admin", groups: ["system:masters"] });
+  await using informer = new Informer(api, configMaps, { namespace: "unreadable" });
+  informer.start();
+  await informer.unserved;
+  const options = { ignoreStoreReadErrorWithClusterBreakingPotential: true };
+  await s.call("DELETE", "/api/v1/namespaces/unreadable/configmaps/a", options);
 });
 
 test.each([

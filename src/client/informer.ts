@@ -292,7 +292,9 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
           this.#streamInitial = false; // The API server predates KEP-3157.
           continue;
         }
-        if (isNotFound(error) || isReason(error, "InternalError")) this.#unserved.resolve();
+        const isUnreadable =
+          isReason(error, "InternalError") || isReason(error, "StorageReadError");
+        if (isNotFound(error) || isUnreadable) this.#unserved.resolve();
         const delay = backoff.next();
         const operation = `${listed ? "watch" : "list"} of ${this.#target.resource}`;
         const message = errorMessage(error);

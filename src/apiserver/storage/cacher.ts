@@ -14,7 +14,7 @@ import { logger } from "../../platform/log.ts";
 import { Backoff, backoffDelay } from "../../platform/time/backoff.ts";
 import { sleep } from "../../platform/time/timers.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
-import { type Codec, unreadableError } from "./codec.ts";
+import { type Codec, UnreadableError } from "./codec.ts";
 import { Collections } from "./collections.ts";
 import { ConsistentReader } from "./consistent-read.ts";
 import { Entry } from "./entry.ts";
@@ -341,7 +341,7 @@ export class Cacher {
       return new Entry(key, kv.modRevision, this.codec.decode(kv));
     } catch {
       // The cache logs the cause when it gets the same value.
-      throw unreadableError(kv);
+      throw new UnreadableError([kv]);
     }
   }
 

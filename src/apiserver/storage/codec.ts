@@ -8,7 +8,7 @@ import { jsonSerializer } from "../../api/codec/serializer.ts";
 import { withTypedNumbers } from "../../api/codec/typed-numbers.ts";
 import { deepFreezeSharing, isObject } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { internalError, type StatusError } from "../../api/status.ts";
+import { internalError, StatusError } from "../../api/status.ts";
 import type { KeyValue } from "../../client/etcd/store-client.ts";
 import { Buffer } from "../../platform/buffer.ts";
 
@@ -51,15 +51,31 @@ export function decryptionErrorOf({
   return "it is encrypted, and no key in --encryption-provider-config can decrypt it";
 }
 
-/** The 500 for a read that needs this value. It omits the parser's message, which may quote it. */
-export function unreadableError(kv: KeyValue): StatusError {
+/** Omits the parser's message, which may quote the value. */
+export function whyUnreadable(kv: KeyValue): string {
   const key = JSON.stringify(Buffer.from(kv.key).toString());
   const problem = decryptionErrorOf(kv);
-  return internalError(
-    problem
-      ? `unable to transform key ${key}: ${problem}`
-      : `unable to decode key ${key}: its value in etcd is damaged`,
-  );
+  return problem
+    ? `unable to transform key ${key}: ${problem}`
+    : `unable to decode key ${key}: its value in etcd is damaged`;
+}
+
+/** How many unreadable values an error names. */
+export const MAX_REPORTED_VALUES = 100;
+
+/** The 500 for a read that needs these values. Its message is about the first. */
+export class UnreadableError extends StatusError {
+  readonly #values: readonly KeyValue[];
+
+  constructor(values: readonly KeyValue[]) {
+    super(internalError(whyUnreadable(values[0]!)).status);
+    this.#values = values;
+  }
+
+  /** Not a property, so that logging the error cannot print a Secret. */
+  get values(): readonly KeyValue[] {
+    return this.#values;
+  }
 }
 
 export class Codec {

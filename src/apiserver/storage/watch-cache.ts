@@ -4,7 +4,7 @@
 
 import type { KeyValue } from "../../client/etcd/store-client.ts";
 import { ShardedMap, shardByNamespace } from "../../platform/sharded-map.ts";
-import { unreadableError } from "./codec.ts";
+import { MAX_REPORTED_VALUES, UnreadableError } from "./codec.ts";
 import { EncodingBudget } from "./encoding-budget.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
 import { HistoryBudget } from "./history-budget.ts";
@@ -110,8 +110,12 @@ export class WatchCache {
   /** Throws 500 if a read of these keys would omit an object or show an outdated one. */
   checkReadable({ from, end }: KeySpan = { from: "" }): void {
     if (this.unreadable.size === 0) return;
-    for (const [key, kv] of this.unreadable)
-      if (key >= from && (end === undefined || key < end)) throw unreadableError(kv);
+    const values: KeyValue[] = [];
+    for (const [key, kv] of this.unreadable) {
+      if (key >= from && (end === undefined || key < end)) values.push(kv);
+      if (values.length === MAX_REPORTED_VALUES) break;
+    }
+    if (values.length > 0) throw new UnreadableError(values);
   }
 
   /** All entries, ordered by key. */

@@ -24,6 +24,7 @@ import type { Attributes, Decision, RequestContext, ResourceAttributes } from ".
 import { withSelectors } from "../model/selection.ts";
 import { runAdmission } from "../registry/admit.ts";
 import type { Body, RequestScope } from "../registry/body.ts";
+import { interpretGetError, interpretListError } from "../registry/corrupt.ts";
 import {
   type DeleteOptions,
   type DeleteResult,
@@ -244,7 +245,12 @@ export class Api {
       return found;
     }
     const resource = this.resource(target);
-    if (!target.subresource) return get(resource, target.namespace, target.name, resourceVersion);
+    if (!target.subresource)
+      try {
+        return await get(resource, target.namespace, target.name, resourceVersion);
+      } catch (error) {
+        throw interpretGetError(error, this.registry.gates);
+      }
     const sub = this.subresource(resource, target.subresource);
     if (!sub.read) throw methodNotAllowed();
     const entry = await get(resource, target.namespace, target.name, resourceVersion);
@@ -263,8 +269,12 @@ export class Api {
     if (virtual?.list) return virtual.list(options, target);
     const resource = this.resource(target);
     const shard = this.#shardOf(options);
-    const found = list(resource, target.namespace, options, target.name, shard);
-    return shard ? { ...(await found), shardInfo: { selector: shard.selector } } : found;
+    try {
+      const found = await list(resource, target.namespace, options, target.name, shard);
+      return shard ? { ...found, shardInfo: { selector: shard.selector } } : found;
+    } catch (error) {
+      throw interpretListError(error, resource, this.registry.gates);
+    }
   }
 
   #shardOf({ shardSelector }: ListOptions | WatchOptions): Shard | undefined {
