@@ -2,6 +2,7 @@
 
 import { uptimeSeconds } from "../../platform/process-info.ts";
 import { mediaTypes, parseAccept } from "../codec/media.ts";
+import { serializerOf } from "../codec/serializers.ts";
 import { type FlagValues, flagValues, type Options } from "../options/settings.ts";
 import { timestamp } from "../rules/time.ts";
 import { notAcceptable } from "../status.ts";
@@ -37,11 +38,12 @@ export const componentInfo = (
 export interface Page {
   readonly status: number;
   readonly headers: Record<string, string>;
-  readonly body: string;
+  readonly body: string | Uint8Array;
 }
 
 const GROUP = "config.k8s.io";
 const TEXT = "text/plain";
+const formats = ["json", "yaml", "cbor"] as const;
 const WARNING =
   "Warning: This endpoint is not meant to be machine parseable, has no formatting compatibility guarantees and is for debugging purposes only.";
 
@@ -94,7 +96,7 @@ function flagz(component: ComponentInfo): Content {
 }
 
 /**
- * Renders /statusz or /flagz, as plain text by default. For JSON or YAML, the Accept header must
+ * Renders /statusz or /flagz, as plain text by default. For other formats, the Accept header must
  * give the version, group and kind: `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
  * @param path one of {@link enabledZPagePaths}
  */
@@ -112,17 +114,15 @@ export async function renderZPage(
       return { status: 200, headers: { "content-type": `${TEXT}; charset=utf-8` }, body };
     }
     if (as !== kind || g !== GROUP || !(v === "v1alpha1" || (hasBeta && v === "v1beta1"))) continue;
-    if (type !== mediaTypes.json && type !== mediaTypes.yaml) continue;
+    const format = formats.find((name) => mediaTypes[name] === type);
+    if (!format) continue;
     const object = {
       kind,
       apiVersion: `${GROUP}/${v}`,
       metadata: { name: component.name },
       ...fields,
     };
-    const body =
-      type === mediaTypes.json
-        ? JSON.stringify(object)
-        : (await import("../codec/yaml.ts")).encodeYaml(object);
+    const body = (await serializerOf(format)).encodeObject(object);
     const warning = `299 - "This version of the ${path.slice(1)} endpoint is deprecated. Please use a newer version."`;
     return {
       status: 200,
@@ -145,5 +145,5 @@ export async function zPageResponse(
   accept: string | null | undefined,
 ): Promise<Response> {
   const page = await renderZPage(component, path, accept);
-  return new Response(page.body, page);
+  return new Response(page.body as BodyInit, page);
 }

@@ -95,12 +95,13 @@ test("Cache-Control is private unless a handler sets another value", async () =>
   expect((await ask("/openid/v1/jwks")).headers["cache-control"]).toStartWith("public");
 });
 
-test("discovery is served as CBOR, like resources", async () => {
+test("discovery and z-pages are served as CBOR, like resources", async () => {
   for (const [path, parameters] of [
     ["/api", ""],
     ["/apis/apps", ""],
     ["/apis/apps/v1", ""],
     ["/apis", ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"],
+    ["/flagz", ";g=config.k8s.io;v=v1beta1;as=Flagz"],
   ] as const) {
     const get = (type: string) =>
       fetch(s.server + path, {
