@@ -163,3 +163,31 @@ test("1.37 completes pod-level requests and limits from the containers, and igno
     (await create(version, { containers, resources: {} })).body.status.qosClass;
   expect([await classIn("1.36"), await classIn("1.37")]).toEqual(["BestEffort", "Guaranteed"]);
 });
+
+test.each([
+  ["1.36", false],
+  ["1.37", true],
+])(
+  "on %s, whether a status update that omits resourceClaimStatuses keeps them is %p (kubernetes#139876)",
+  async (version, keeps) => {
+    const server = servers.get(version)!;
+    const resourceClaims = [{ name: "a", resourceClaimTemplateName: "a" }];
+    const { body: pod } = await create(version, { resourceClaims });
+    const path = `${PODS}/${pod.metadata.name}/status`;
+    const patch = (resourceClaimStatuses: object[]) =>
+      server.call(
+        "PATCH",
+        path,
+        { status: { resourceClaimStatuses } },
+        "application/merge-patch+json",
+      );
+    const statuses = [{ name: "a", resourceClaimName: "b" }];
+    const { body: patched } = await patch(statuses);
+    const { body: updated } = await server.call("PUT", path, {
+      ...patched,
+      status: { phase: "Running" },
+    });
+    expect(updated.status.resourceClaimStatuses).toEqual(keeps ? statuses : undefined);
+    expect((await patch([])).body.status).not.toHaveProperty("resourceClaimStatuses");
+  },
+);

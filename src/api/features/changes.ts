@@ -136,6 +136,7 @@ export const versionChanges = {
       "With optionalOldSelf, the fields and elements of oldSelf have their schema's types.",
     CRDSetItemsWarning: "A set of objects or arrays in a CRD gets a warning.",
     PatchDecodingErrors: "The errors for a malformed patch are reworded.",
+    PodClaimStatusesKept: "An update of a pod's status keeps the statuses of claims that it omits.",
     HTTPProtocolKept: "An update of a pod keeps the protocol of its HTTP actions.",
     ServiceProxyEndpointSlices:
       "The proxy subresource of a Service reads EndpointSlices, not Endpoints.",

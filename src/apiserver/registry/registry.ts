@@ -96,7 +96,8 @@ export interface Strategy<T = ApiObject> {
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
   /** Prepares an update. `old` is frozen. */
   prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;
-  prepareStatus?(next: T, old: T): void;
+  /** @param requestBody the object or patch as it was sent, with its empty lists */
+  prepareStatus?(next: T, old: T, gates: FeatureGates, requestBody: unknown): void;
   /** Throws a StatusError if the object must never be deleted. */
   checkDelete?(object: T): void;
   /** The grace period in seconds, or undefined to delete immediately. */

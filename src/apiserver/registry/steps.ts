@@ -242,7 +242,7 @@ export function prepareWithStrategy(write: Write): void {
     }
     resource.strategy.prepareCreate?.(object, context, registry.gates);
   } else if (options.prepare) options.prepare(object, old, registry.gates);
-  else if (subresource === "status") prepareStatus(resource, object, old);
+  else if (subresource === "status") prepareStatus(write, old);
   else prepareSpec(resource, object, old, context, registry.gates);
   if (!subresource) allocationHookOf(registry, resource)?.prepare?.(object, old, registry.gates);
   // Mutating admission may have changed it since the first step.
@@ -356,7 +356,7 @@ const metadataKeptByStatus = {
 } as const;
 
 /** A status update changes only the status and the metadata that the kind allows. */
-function prepareStatus(resource: Resource, next: MutableObject, old: Stored): void {
+function prepareStatus({ registry, resource, object: next, options }: Write, old: Stored): void {
   for (const key of Object.keys(next).concat(Object.keys(old)) as (keyof MutableObject)[]) {
     if (key === "kind" || key === "apiVersion" || key === "metadata" || key === "status") continue;
     if (old[key] === undefined) delete next[key];
@@ -370,7 +370,7 @@ function prepareStatus(resource: Resource, next: MutableObject, old: Stored): vo
       if (old.metadata[key] === undefined) delete next.metadata[key];
       else (next.metadata as Record<string, unknown>)[key] = old.metadata[key];
     }
-  resource.strategy.prepareStatus?.(next, old);
+  resource.strategy.prepareStatus?.(next, old, registry.gates, options.requestBody);
 }
 
 /** Whether the change increases the generation. */

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { persistentVolume } from "./persistent-volume.ts";
 
 const LONG_AGO = "2026-01-01T00:00:00Z";
@@ -10,7 +11,7 @@ test("status updates maintain lastPhaseTransitionTime", () => {
   const old = of({ phase: "Available", lastPhaseTransitionTime: LONG_AGO });
   const after = (status: core.PersistentVolumeStatus) => {
     const next = of(status);
-    persistentVolume.prepareStatus!(next, old);
+    persistentVolume.prepareStatus!(next, old, defaultGates, undefined);
     return next.status!.lastPhaseTransitionTime;
   };
   expect(after({ phase: "Available", message: "as before" })).toBe(LONG_AGO);

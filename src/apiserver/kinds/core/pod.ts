@@ -76,6 +76,24 @@ function preserveObservedGeneration(next: core.PodStatus, old: core.PodStatus): 
   });
 }
 
+const claimStatusFields = [
+  "resourceClaimStatuses",
+  "extendedResourceClaimStatus",
+  "nodeAllocatableResourceClaimStatuses",
+] as const;
+
+/**
+ * Keeps the statuses of claims that an older client omits, because the kubelet needs them to stop
+ * the pod. An empty list clears them.
+ */
+function preserveClaimStatuses(next: core.PodStatus, old: core.PodStatus, body: unknown): void {
+  // A JSON patch removes only what it names.
+  if (Array.isArray(body)) return;
+  const sent = (body as Partial<core.Pod> | null | undefined)?.status;
+  for (const field of claimStatusFields)
+    if (old[field] && !next[field] && !sent?.[field]) Object.assign(next, { [field]: old[field] });
+}
+
 export const pod: Strategy<core.Pod> = {
   prepareCreate(p, context, gates) {
     copyAppArmorAnnotations(p, context);
@@ -103,11 +121,13 @@ export const pod: Strategy<core.Pod> = {
     if (next.spec && old.spec.resources && gates.enabled("PodLevelResourcesFixDefaulting"))
       next.spec.resources ??= old.spec.resources;
   },
-  prepareStatus(next, old) {
+  prepareStatus(next, old, gates, requestBody) {
     next.metadata.deletionTimestamp = old.metadata.deletionTimestamp;
     next.metadata.ownerReferences = old.metadata.ownerReferences;
     next.status = { ...next.status, qosClass: next.status?.qosClass ?? old.status?.qosClass };
     preserveObservedGeneration(next.status, old.status ?? {});
+    if (gates.has("PodClaimStatusesKept"))
+      preserveClaimStatuses(next.status, old.status ?? {}, requestBody);
   },
   /** A pod that never ran is deleted at once (podStrategy.CheckGracefulDelete). */
   gracePeriod(p, requested) {
