@@ -22,6 +22,7 @@ import type { v2MediaTypes } from "./media.ts";
 import { pathsOf } from "./operations.ts";
 import { v3TextOf } from "./remote-v3.ts";
 import { definitionBuilder, PATCH_NAME, publishedName, reachableMessages } from "./schemas.ts";
+import { versionDocument } from "./version.ts";
 
 export interface Document {
   /** The document's bytes, in chunks. */
@@ -40,6 +41,8 @@ const pathOf = (gv: { group: string; version: string }) =>
   `${gv.group === "" ? "api" : "apis"}/${apiVersion(gv)}`;
 
 const sha = (text: string) => hexDigest("sha512", text).toUpperCase();
+
+const documentOf = (text: string): Document => ({ parts: [Buffer.from(text)], hash: sha(text) });
 
 /**
  * Maps items in time slices, yielding to other requests. Items are immutable, so each result is
@@ -183,13 +186,15 @@ export class OpenApi {
         paths[path] = {
           serverRelativeURL: `/openapi/v3/${path}?hash=${await this.#hash(this.#resources.get(path)!)}`,
         };
-      const text = JSON.stringify({ paths });
-      return { parts: [Buffer.from(text)], hash: sha(text) };
+      const { hash } = documentOf(versionDocument(this.#version));
+      paths.version = { serverRelativeURL: `/openapi/v3/version?hash=${hash}` };
+      return documentOf(JSON.stringify({ paths }));
     });
   }
 
   /** /openapi/v3/PATH as JSON, for a path such as "apis/apps/v1"; undefined if it is not served. */
   async v3(path: string): Promise<Document | undefined> {
+    if (path === "version") return documentOf(versionDocument(this.#version));
     const remote = this.#remote.find((one) => pathOf(one) === path);
     if (remote && needsOpenApiConversion(remote))
       return this.#cached(`v3/${path}`, async () => ({

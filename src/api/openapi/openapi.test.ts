@@ -41,7 +41,7 @@ test("every group version has a document whose references all resolve", async ()
   const index = read(await bytesOf(api.v3Index())) as unknown as {
     paths: Record<string, { serverRelativeURL: string }>;
   };
-  expect(Object.keys(index.paths)).toContain("apis/apps/v1");
+  expect(index.paths).toContainKeys(["apis/apps/v1", "version"]);
   for (const [path, { serverRelativeURL }] of Object.entries(index.paths)) {
     const [bytes, { hash }] = [await bytesOf(api.v3(path)), (await api.v3(path))!];
     expect(serverRelativeURL).toBe(`/openapi/v3/${path}?hash=${hash}`);
