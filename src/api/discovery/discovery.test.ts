@@ -95,3 +95,12 @@ test("versions sort by stability, then by number", () => {
     ["v1beta1", "v1", "v2", "v1alpha2", "v2beta1", "foo", "v10"].sort(compareVersions),
   ).toEqual(["v10", "v2", "v1", "v2beta1", "v1beta1", "v1alpha2", "foo"]);
 });
+
+test("aggregated discovery omits the resources of a version that has none, as Go does", () => {
+  const priority = { group: 1, version: 1 };
+  const remote = { group: "a.example.com", version: "v1", priority, resources: [], stale: true };
+  expect(new Discovery([], [remote], "1.37").aggregated("apis", "v2")).toHaveProperty(
+    "items.0.versions",
+    [{ version: "v1", freshness: "Stale" }],
+  );
+});

@@ -213,11 +213,10 @@ export class Discovery {
           metadata: g.name === "" ? {} : { name: g.name },
           versions: [...g.versions].map(([v, served]) => {
             const remote = g.remote.get(v);
+            const resources = remote ? aggregateRemote(remote) : served.map(aggregate);
             return {
               version: v,
-              resources: (remote ? aggregateRemote(remote) : served.map(aggregate)).sort(
-                byResource,
-              ),
+              ...(resources.length > 0 && { resources: resources.sort(byResource) }),
               freshness: remote?.stale ? "Stale" : "Current",
             };
           }),
