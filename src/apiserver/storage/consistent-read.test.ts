@@ -2,10 +2,13 @@ import { afterEach, beforeEach, describe, expect, jest, test } from "bun:test";
 import * as fc from "fast-check";
 import type { RangeOptions, RangeResult } from "../../client/etcd/store-client.ts";
 import { ConsistentReader } from "./consistent-read.ts";
-import { isPending } from "./testing.ts";
+import { isPending, useOwnFakeTimers } from "./testing.ts";
 
-beforeEach(() => void jest.useFakeTimers());
-afterEach(() => void jest.useRealTimers());
+beforeEach(useOwnFakeTimers);
+afterEach(() => {
+  jest.restoreAllMocks();
+  jest.useRealTimers();
+});
 
 const first = Buffer.from("a");
 const keys = ["a/1", "a/2", "a/3"];

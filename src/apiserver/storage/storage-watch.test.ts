@@ -6,11 +6,18 @@ import { realClock, wait } from "../../platform/time/clock.ts";
 import * as timers from "../../platform/time/timers.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { Storage } from "./storage.ts";
-import { isPending, newStorage, startStorage, TestStore, thing } from "./testing.ts";
+import {
+  isPending,
+  newStorage,
+  startStorage,
+  TestStore,
+  thing,
+  useOwnFakeTimers,
+} from "./testing.ts";
 import type { WatchCache } from "./watch-cache.ts";
 
 beforeEach(() => {
-  jest.useFakeTimers();
+  useOwnFakeTimers();
   // Fake timers do not reach node:timers/promises.
   spyOn(timers, "sleep").mockImplementation((ms) => wait(realClock, ms));
 });

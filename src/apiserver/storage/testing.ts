@@ -1,4 +1,5 @@
 // A Storage with one collection, "things", on an etcd whose watch a test can delay and break.
+import { jest } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import {
   type KeyValue,
@@ -8,7 +9,7 @@ import {
   type WatchOptions,
   withValue,
 } from "../../client/etcd/store-client.ts";
-import { SimulatedClock } from "../../platform/time/clock.ts";
+import { realClock, SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import type { ProtobufSerializer } from "./codec.ts";
@@ -156,4 +157,18 @@ export async function startStorage(
   await started.storage.start();
   await nextTurn();
   return started;
+}
+
+/**
+ * Fake timers that a test can count. The stores of earlier files go on expiring their leases, so
+ * the real clock's unreferenced timers are dropped. Undo it with `jest.restoreAllMocks`.
+ */
+export function useOwnFakeTimers(): void {
+  jest.useFakeTimers();
+  const after = realClock.after.bind(realClock);
+  jest
+    .spyOn(realClock, "after")
+    .mockImplementation((delay, run, options) =>
+      options?.ref === false ? { cancel() {} } : after(delay, run, options),
+    );
 }
