@@ -6,6 +6,7 @@
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync } from "node:fs";
+import { minorOf } from "../../../src/api/version.ts";
 import { unusedKubeletFlags } from "../../../src/components/kubelet/upstream.ts";
 import { cgroupDir, removeCgroup } from "../../../src/platform/linux/cgroup.ts";
 import { mustRun } from "../../../src/platform/process.ts";
@@ -30,10 +31,14 @@ import {
 
 setDefaultTimeout(3 * DEADLINE);
 
-const silentFlags: Readonly<Record<string, string>> = {
+/** Upstream refuses these from 1.37 on. */
+const cadvisorFlags: Readonly<Record<string, string>> = {
   "enable-load-reader": "false",
   "log-cadvisor-usage": "false",
   "storage-driver-secure": "false",
+};
+
+const ownFlags: Readonly<Record<string, string>> = {
   "contention-profiling": "false",
   "kube-api-content-type": "application/json",
   "cgroups-per-qos": "true",
@@ -43,6 +48,9 @@ const silentFlags: Readonly<Record<string, string>> = {
   "read-only-port": "0",
   runonce: "false",
 };
+
+const silentFlags = { ...cadvisorFlags, ...ownFlags };
+const upstreamFlags = minorOf(comparedVersion) < 37 ? silentFlags : ownFlags;
 
 /** Upstream's kubelet has only a field for `profiling`. */
 const silentConfig = { enableProfilingHandler: false };
@@ -79,7 +87,7 @@ async function startKubelet(
     authorization: { mode: "AlwaysAllow" },
   };
   if (side === "upstream")
-    return stack.use(await startUpstream(space.dir, kubeconfig, config, silentFlags)).log;
+    return stack.use(await startUpstream(space.dir, kubeconfig, config, upstreamFlags)).log;
   const socket = `${space.dir}/cri.sock`;
   stack.use(await new RecordingRuntime().listen(socket, space.dir));
   const head = { apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration" };

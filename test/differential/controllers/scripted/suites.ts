@@ -51,5 +51,6 @@ export const notCompared: Readonly<Record<string, string>> = {
   "device-taint-eviction-controller": `${OFF} The generated scenarios run it where it is on.`,
   "kube-apiserver-serving-clustertrustbundle-publisher-controller": OFF,
   "podcertificaterequest-cleaner-controller": OFF,
+  "podgroup-protection-controller": OFF,
   "storage-version-migrator-controller": OFF,
 };
