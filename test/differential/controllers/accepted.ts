@@ -286,6 +286,17 @@ const scriptDifferences: readonly Row<ScriptPattern>[] = [
     difference: "A pod template's hash differs from upstream's.",
     reason: "Upstream hashes a dump of its Go structures.",
   },
+  {
+    accepts: [
+      {
+        script: /^an Object metric (per pod )?is missing$/,
+        path: /^Event\/Failed\w+$|\.status\.conditions\.message$/,
+        upstream: /unable to get metric requests: Service on /,
+      },
+    ],
+    difference: "The error for a missing Object metric has 1.37's words in every version.",
+    reason: "Upstream's earlier message has its values in the wrong places.",
+  },
 ];
 
 export const isAcceptedInScript = (name: string, found: Difference, version: string): boolean =>
