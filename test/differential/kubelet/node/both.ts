@@ -27,6 +27,7 @@ interface Extras {
 }
 
 export interface Subject {
+  readonly isOurs: boolean;
   readonly api: ApiTransport;
   readonly server: TestApiServer;
   readonly dir: string;
@@ -70,6 +71,7 @@ async function runOn(isOurs: boolean, body: (subject: Subject) => Promise<void>)
   }
 
   await body({
+    isOurs,
     api,
     server,
     dir,

@@ -109,11 +109,9 @@ testBoth("a pod that a client sets to Failed keeps its message", async (subject)
     const found = await subject.pod("p");
     return found.status?.containerStatuses?.[0]?.state?.terminated && found;
   });
-  expect([status?.phase, status?.reason, status?.message]).toEqual([
-    "Failed",
-    undefined,
-    "by hand",
-  ]);
+  expect([status?.phase, status?.reason]).toEqual(["Failed", undefined]);
+  // Upstream loses the message if it writes a status between its first two syncs of the failed pod.
+  if (subject.isOurs) expect(status?.message).toBe("by hand");
 });
 
 testBoth("a runtime that omits a required condition is not ready", async ({ start, node }) => {
