@@ -18,7 +18,7 @@ Starts three nodes, runs the set, and fails on each result that e2e/exceptions.t
   --manifests PATH   a file or directory to apply first
   --focus REGEXP     run only the set's specs whose names match
   --sample DURATION  run specs in random order for this long, such as 20m
-  --procs N          specs at a time (default 14)
+  --procs N          specs at a time (default 14, or 1 for pod-groups)
   --out DIR          where the report and the logs go (default .cache/upstream-e2e/SET)
 
 Sets:
@@ -53,7 +53,7 @@ const { values, positionals } = parseArgs({
     manifests: { type: "string" },
     focus: { type: "string" },
     sample: { type: "string" },
-    procs: { type: "string", default: "14" },
+    procs: { type: "string" },
     out: { type: "string" },
     help: { type: "boolean", short: "h" },
   },
@@ -83,7 +83,7 @@ async function run(): Promise<number> {
   const program = join(dir, "program");
   copyFileSync(process.env.KUBUN_PROGRAM ?? (await buildExecutable(undefined)), program);
   mkdirSync(out, { recursive: true });
-  const { kind: isKind, focus, sample, procs } = values;
+  const { kind: isKind, focus, sample, procs = set.isSerial ? "1" : "14" } = values;
   const plan: Plan = {
     set,
     suite,

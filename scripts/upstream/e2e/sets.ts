@@ -7,6 +7,8 @@ export interface SpecSet {
   /** Ginkgo's --focus. */
   focus?: string;
   upFlags?: readonly string[];
+  /** Whether its specs disturb each other, although upstream does not label them Serial. */
+  isSerial?: boolean;
   /** Whether every spec must pass. */
   allowsNoExceptions?: boolean;
 }
@@ -49,6 +51,8 @@ export const sets: Readonly<Record<string, SpecSet>> = {
   "pod-groups": {
     description: "Workloads, gangs and their preemption",
     labels: "FeatureGate: consistsOf GenericWorkload",
+    // The specs of preemption all add one extended resource to a node, and remove it.
+    isSerial: true,
     upFlags: [
       "--feature-gates=GenericWorkload=true",
       "--apiserver-arg=runtime-config=scheduling.k8s.io/v1beta1=true",
