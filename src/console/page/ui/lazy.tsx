@@ -12,7 +12,8 @@ export function lazy<P extends object>(
     const [Body, setBody] = useState(() => loaded);
     const [isMissing, setMissing] = useState(false);
     useEffect(() => {
-      if (loaded) return;
+      // Not `loaded`: the previous view may have set it since this one was rendered.
+      if (Body) return;
       load().then(
         (component) => {
           loaded = component;
