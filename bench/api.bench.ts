@@ -4,6 +4,7 @@
 import { availableParallelism } from "node:os";
 import { Client } from "./api/client.ts";
 import { createPods } from "./api/fill.ts";
+import { type HeavyGroup, heavyGroups } from "./api/heavy-workloads.ts";
 import { configMap, databaseDefinition } from "./api/objects.ts";
 import { oursForEnvtest, type Programs, programsOf, Server } from "./api/servers.ts";
 import {
@@ -13,7 +14,8 @@ import {
   type Workload,
   workloads,
 } from "./api/workloads.ts";
-import { BuildLines, bothBuilds, isBuild } from "./builds.ts";
+import { baselineExecutable } from "./baseline.ts";
+import { BuildLines, bothBuilds, type OwnBuild } from "./builds.ts";
 import { findPeer } from "./peers.ts";
 import { cpuSecondsOf, peakMemoryOf, settledMemory } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
@@ -31,12 +33,17 @@ const oneCpu: Cpus = { server: "0", client: String(lastCpu) };
 
 /** Each round starts a new server. The median is reported. */
 const ROUNDS = 7;
+/** One round with heavy objects takes upstream minutes. */
+const MAX_HEAVY_ROUNDS = 3;
 /**
  * Upstream delays each create by two seconds while its CRD is younger than five, counted in whole
  * seconds.
  */
 const NEW_CRD_DELAY = 6000;
 const MANY_PODS = 20_000;
+const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+/** The target ratio of CPU time for concurrent requests. */
+const CPU_AIM = "≥ 10×";
 
 const hasGo = findPeer("go", "version") !== undefined;
 
@@ -50,27 +57,31 @@ function upstream(): Programs | undefined {
     name: `${apiserver.title}, ${etcd.title}`,
     store: [etcd.path, "--log-level=error"],
     apiserver: [apiserver.path],
+    isUpstream: true,
   };
 }
 
 async function measure(
   client: Client,
-  { what, beside, aim = "", ...load }: Workload,
+  { what, beside, watched, aim = "", cpuAim = CPU_AIM, ...load }: Workload,
   lines: BuildLines,
   hasAims: boolean,
 ): Promise<void> {
   const { name, pids } = client.server;
+  using watchers = watched && (await client.subscribe(watched));
   using other = beside && (await client.load(beside));
   using running = await client.load(load);
   const before = cpuSecondsOf(pids);
   const { requests, perSecond, p99, busy } = await running.result;
-  const cpu = cpuSecondsOf(pids) - before;
-  log(`  ${what}: ${perSecond.toFixed(1)}/s, p99 ${p99.toFixed(1)} ms`);
+  const ended = (await watchers?.result)?.ended;
+  const cpu = ((cpuSecondsOf(pids) - before) / requests) * 1000;
+  log(`  ${what}: ${perSecond.toFixed(1)}/s, p99 ${p99.toFixed(1)} ms, CPU ${cpu.toFixed(2)} ms`);
+  if (ended) log(`${name} ended ${ended} watches, and so did less work: ${what}`);
   if (busy > 0.9) log(`the client is what is measured: ${name}, ${what}`);
   lines.add(name, perSecond, what, "1/s", hasAims ? aim : "");
   lines.add(name, p99, `${what}: p99`, "ms", "", false);
-  if (load.alongside) return;
-  if (!other) return lines.add(name, (cpu / requests) * 1000, `${what}: CPU time`, "ms", "", false);
+  lines.add(name, cpu, `${what}: CPU time`, "ms", hasAims && load.inFlight ? cpuAim : "", false);
+  if (!other) return;
   other.stop();
   lines.add(name, (await other.result).perSecond, `${what}: ${beside!.what} meanwhile`, "1/s", "");
 }
@@ -91,11 +102,8 @@ async function session(
   log(`${programs.name} on CPUs ${cpus.server}`);
   await using server = await Server.make(programs, cpus.server);
   cold.add(name, await server.up(), "start until ready", "ms", "", false);
-  await server.request(
-    "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
-    databaseDefinition,
-  );
-  const settled = Bun.sleep(isBuild(name) ? 0 : NEW_CRD_DELAY);
+  await server.request(DEFINITIONS, databaseDefinition);
+  const settled = Bun.sleep(programs.isUpstream ? NEW_CRD_DELAY : 0);
   const pass = async (namespace: string, lines: BuildLines) => {
     const client = await Client.make(server, namespace, cpus.client);
     for (const workload of workloads(namespace, sizes)) {
@@ -108,20 +116,20 @@ async function session(
   cold.add(name, peakMemoryOf(server.pids), "peak memory", "MiB", hasAims ? "≥ 4×" : "", false);
   if (!warm) return;
   // Upstream's server has no JIT to warm up.
-  if (isBuild(name)) await pass("warming", new BuildLines("unused"));
+  if (!programs.isUpstream) await pass("warming", new BuildLines("unused"));
   await pass("warm", warm);
 }
 
 /** Measures the first creates on servers that were started as envtest starts them. */
 async function envtestSessions(
+  builds: readonly OwnBuild[],
   theirs: Programs | undefined,
   rounds: number,
   lines: BuildLines,
 ): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const sides: Programs[] = [];
-  for (const build of await bothBuilds())
-    sides.push(await oursForEnvtest(build, scratchDirectory(cleanup)));
+  for (const build of builds) sides.push(await oursForEnvtest(build, scratchDirectory(cleanup)));
   if (theirs) sides.push(theirs);
   for (let round = 0; round < rounds; round++)
     for (const programs of sides) {
@@ -157,15 +165,13 @@ async function fanOut(
     change,
     events,
   });
+  const before = cpuSecondsOf(server.pids);
   const { seconds, busy } = await watching.result;
+  const cpu = ((cpuSecondsOf(server.pids) - before) / (watchers * events)) * 1e6;
   if (busy > 0.9) log(`the client is what is measured: ${server.name}, ${watchers} watchers`);
-  lines.add(
-    server.name,
-    (watchers * events) / seconds,
-    `events to ${watchers} watchers`,
-    "1/s",
-    "",
-  );
+  const what = `events to ${watchers} watchers`;
+  lines.add(server.name, (watchers * events) / seconds, what, "1/s", "");
+  lines.add(server.name, cpu, `${what}: CPU time`, "µs", "", false);
 }
 
 /** Many watchers, and then many pods. */
@@ -190,40 +196,63 @@ async function large(programs: Programs, lines: BuildLines): Promise<void> {
   );
 }
 
-export default async function api({ quick, only, rounds: wanted }: BenchOptions): Promise<Row[]> {
-  const rounds = wanted || ROUNDS;
-  const theirs = upstream();
-  const sides = (await bothBuilds()).map(programsOf);
-  if (theirs) sides.push(theirs);
-  const all = ["envtest", "cold", "warm", "one CPU", "large"].map(
-    (name) => new BuildLines(`api, ${name}`),
-  );
-  const [envtest, cold, warm, onOne, many] = all as [
-    BuildLines,
-    BuildLines,
-    BuildLines,
-    BuildLines,
-    BuildLines,
-  ];
-  if (only.test("envtest")) await envtestSessions(theirs, quick ? 1 : rounds, envtest);
-  if (quick) {
-    if (only.test("cold"))
-      for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
-  } else {
-    const sizes: Sizes = { changes: 300, seconds: 1 };
-    // Alternate between the servers, because a shared machine's speed varies by a third.
-    if (only.test("cold") || only.test("warm"))
-      for (let round = 1; round <= rounds; round++)
-        for (const side of sides)
-          await session(
-            side,
-            allCpus,
-            sizes,
-            cold,
-            round === rounds && only.test("warm") ? warm : undefined,
-          );
-    if (only.test("one CPU")) for (const side of sides) await session(side, oneCpu, sizes, onOne);
-    if (only.test("large")) for (const side of sides) await large(side, many);
+/** Runs the workloads of one kind of large object on a new server. */
+async function heavySession(
+  programs: Programs,
+  { definition, workloads }: HeavyGroup,
+  isQuick: boolean,
+  lines: BuildLines,
+): Promise<void> {
+  log(`${programs.name} with heavy objects`);
+  await using server = await Server.make(programs, allCpus.server);
+  await server.up();
+  if (definition) {
+    await server.request(DEFINITIONS, definition);
+    if (programs.isUpstream) await Bun.sleep(NEW_CRD_DELAY);
   }
-  return all.flatMap((lines) => lines.rows(theirs?.name ?? null));
+  const client = await Client.make(server, "heavy", allCpus.client);
+  for (const workload of workloads(client.namespace, isQuick))
+    await measure(client, workload, lines, true);
+  lines.add(programs.name, peakMemoryOf(server.pids), "peak memory", "MiB", "", false);
+}
+
+export default async function api(options: BenchOptions): Promise<Row[]> {
+  const { quick, only, baseline } = options;
+  const rounds = quick ? 1 : options.rounds || ROUNDS;
+  const theirs = upstream();
+  const builds = await bothBuilds();
+  if (baseline)
+    builds.push({ name: `kubun at ${baseline}`, path: await baselineExecutable(baseline) });
+  const sides = builds.map(programsOf);
+  if (theirs) sides.push(theirs);
+  const all: BuildLines[] = [];
+  const linesOf = (group: string): BuildLines => {
+    const lines = new BuildLines(`api, ${group}`);
+    all.push(lines);
+    return lines;
+  };
+  if (only.test("envtest")) await envtestSessions(builds, theirs, rounds, linesOf("envtest"));
+  const sizes: Sizes = quick ? { changes: 200, seconds: 0.7 } : { changes: 300, seconds: 1 };
+  const cold = linesOf("cold");
+  const warm = !quick && only.test("warm") ? linesOf("warm") : undefined;
+  // Alternate between the servers, because a shared machine's speed varies by a third.
+  if (only.test("cold") || warm)
+    for (let round = 1; round <= rounds; round++)
+      for (const side of sides)
+        await session(side, allCpus, sizes, cold, round === rounds ? warm : undefined);
+  for (const [name, group] of Object.entries(heavyGroups)) {
+    if (!only.test(name)) continue;
+    const lines = linesOf(name);
+    for (let round = 0; round < Math.min(rounds, MAX_HEAVY_ROUNDS); round++)
+      for (const side of sides) await heavySession(side, group, quick, lines);
+  }
+  if (!quick && only.test("one CPU")) {
+    const lines = linesOf("one CPU");
+    for (const side of sides) await session(side, oneCpu, sizes, lines);
+  }
+  if (!quick && only.test("large")) {
+    const lines = linesOf("large");
+    for (const side of sides) await large(side, lines);
+  }
+  return all.flatMap((lines) => lines.rows());
 }

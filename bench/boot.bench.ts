@@ -95,7 +95,8 @@ const metrics: readonly [figure: keyof Figures, title: string, unit: string, aim
 
 export default async function boot({ quick, baseline }: BenchOptions): Promise<Row[]> {
   const programs = await bothBuilds();
-  if (baseline) programs.push({ name: "baseline", path: await baselineExecutable(baseline) });
+  if (baseline)
+    programs.push({ name: `kubun at ${baseline}`, path: await baselineExecutable(baseline) });
   const lines = new BuildLines("boot");
   for (let round = 0; round < (quick ? 3 : 7); round++)
     for (const program of programs) {
@@ -105,5 +106,5 @@ export default async function boot({ quick, baseline }: BenchOptions): Promise<R
         if (value !== undefined) lines.add(program.name, value, ...metric, false);
       }
     }
-  return lines.rows(`kubun at ${baseline}`);
+  return lines.rows();
 }

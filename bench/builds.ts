@@ -1,4 +1,4 @@
-// kubun's two builds, for the benchmarks that measure both beside one peer.
+// kubun's two builds, for the benchmarks that measure both beside their peers.
 import { bytecodeExecutable, preferredBuild } from "../scripts/bundles/executable.ts";
 import { executable, isOnDeno } from "../src/testing/executable.ts";
 import { type Figure, rowsBesidePeers } from "./lines.ts";
@@ -12,7 +12,7 @@ export interface OwnBuild {
 /** The program that the runner has built. */
 export const mainBuild: OwnBuild = { name: isOnDeno ? "Deno" : preferredBuild, path: executable };
 
-export const isBuild = (name: string): boolean => name === mainBuild.name || name === "bytecode";
+const isBuild = (name: string): boolean => name === mainBuild.name || name === "bytecode";
 
 /** Has only the main build, unless that is the native one that the runner has built. */
 export async function bothBuilds(): Promise<OwnBuild[]> {
@@ -24,20 +24,19 @@ export async function bothBuilds(): Promise<OwnBuild[]> {
 export class BuildLines {
   readonly #name: string;
   readonly #builds = new Map<string, Figure[]>();
-  readonly #peer: Figure[] = [];
+  readonly #peers = new Map<string, Figure[]>();
 
   constructor(name: string) {
     this.#name = name;
   }
 
-  /** @param side the name of a build, or any other for the peer */
+  /** @param side the name of a build, or the title of a peer */
   add(side: string, ...figure: Figure): void {
-    if (isBuild(side)) this.#builds.getOrInsert(side, []).push(figure);
-    else this.#peer.push(figure);
+    (isBuild(side) ? this.#builds : this.#peers).getOrInsert(side, []).push(figure);
   }
 
-  rows(peer: string | null): Row[] {
-    const peers = peer === null ? [] : [{ title: peer, figures: this.#peer }];
+  rows(): Row[] {
+    const peers = [...this.#peers].map(([title, figures]) => ({ title, figures }));
     return [...this.#builds].flatMap(([title, figures]) =>
       rowsBesidePeers(`${this.#name}, ${title}`, { title, figures }, peers),
     );

@@ -33,7 +33,7 @@ export interface BenchOptions {
   only: RegExp;
   /** Replaces the number of rounds of `api` and `gateway`, unless it is 0. */
   rounds?: number;
-  /** An earlier commit that `boot` or `job` is compared with, or "". */
+  /** An earlier commit or executable to compare with, or "". */
   baseline: string;
 }
 

@@ -10,6 +10,7 @@ import { until } from "../processes.ts";
 import type { Load, LoadResult } from "./load.ts";
 import { role, roleBinding } from "./objects.ts";
 import type { Server } from "./servers.ts";
+import type { Subscription, SubscriptionResult } from "./subscribers.ts";
 import type { Watches, WatchResult } from "./watchers.ts";
 
 const script = (name: string): string[] => [process.execPath, join(import.meta.dirname, name)];
@@ -80,10 +81,22 @@ export class Client {
     return this.#start(script("watchers.ts"), watches);
   }
 
+  /** Watches a collection from its current resourceVersion. */
+  async subscribe(subscription: Subscription): Promise<Running<SubscriptionResult>> {
+    const list = await this.server.request(`${subscription.path}?limit=1`);
+    const { metadata } = (await list.json()) as { metadata: { resourceVersion: string } };
+    const path = `${subscription.path}?watch=1&resourceVersion=${metadata.resourceVersion}`;
+    return this.#start(script("subscribers.ts"), { ...subscription, path });
+  }
+
   async #start<T>(program: string[], work: object): Promise<Running<T>> {
     const job = JSON.stringify({ ...work, host: this.server.host, token: this.#token });
-    const command = ["taskset", "-c", this.#cpus, ...program, job];
-    const child = Bun.spawn(command, { stdout: "pipe", stderr: "inherit" });
+    const command = ["taskset", "-c", this.#cpus, ...program];
+    const child = Bun.spawn(command, {
+      stdin: Buffer.from(job),
+      stdout: "pipe",
+      stderr: "inherit",
+    });
     const lines = createInterface(Readable.from(child.stdout))[Symbol.asyncIterator]();
     const line = async () => {
       const { done, value } = await lines.next();

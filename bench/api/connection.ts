@@ -2,14 +2,16 @@
 // the server.
 
 import type { Socket } from "bun";
-import { putUint32 } from "../../src/platform/big-endian.ts";
+import { getUint32, putUint32 } from "../../src/platform/big-endian.ts";
 import { copyBytes } from "../../src/platform/bytes.ts";
 import {
   clientPreface,
   DEFAULT_FRAME_SIZE,
+  DEFAULT_WINDOW,
   Flag,
   FrameReader,
   FrameType,
+  HEADER_SIZE,
   MAX_WINDOW,
   Setting,
   settingsFrame,
@@ -26,7 +28,10 @@ export interface Prepared {
   accept?: string;
   acceptsGzip?: boolean;
   type?: string;
+  /** It must fit into the server's initial stream window. */
   body?: string;
+  /** Each character of the body stands for one byte. */
+  isBinary?: boolean;
 }
 
 /** A placeholder for each request's seven-digit number. */
@@ -54,21 +59,30 @@ function rest(n: number): number[] {
 }
 
 function frame(type: number, flags: number, payload: Uint8Array): Uint8Array {
-  const out = new Uint8Array(9 + payload.length);
+  const out = new Uint8Array(HEADER_SIZE + payload.length);
   out.set([payload.length >> 16, payload.length >> 8, payload.length, type, flags]);
-  out.set(payload, 9);
+  out.set(payload, HEADER_SIZE);
   return out;
+}
+
+/** The offsets of all characters of all placeholders. */
+function digitsIn(bytes: Buffer): number[] {
+  const offsets: number[] = [];
+  for (let at = bytes.indexOf(NUMBER); at >= 0; at = bytes.indexOf(NUMBER, at + NUMBER.length))
+    for (let i = 0; i < NUMBER.length; i++) offsets.push(at + i);
+  return offsets;
 }
 
 /** A request's encoded frames. Only the stream ID and the number are filled in. */
 export class Template {
+  readonly bodyLength: number;
   readonly #bytes: Uint8Array;
   /** The offsets of the frames, and of the placeholders. */
   readonly #frames: number[] = [0];
-  readonly #numbers: number[] = [];
+  readonly #digits: number[];
 
   constructor(
-    { method, path, accept = "application/json", acceptsGzip, type, body }: Prepared,
+    { method, path, accept = "application/json", acceptsGzip, type, body, isBinary }: Prepared,
     host: string,
     token: string,
   ) {
@@ -81,25 +95,28 @@ export class Template {
       ...(acceptsGzip && { "accept-encoding": "gzip" }),
       authorization: `Bearer ${token}`,
     };
-    const more = type
-      ? { "content-type": type, "content-length": String(Buffer.byteLength(body!)) }
-      : {};
+    const content = Buffer.from(body ?? "", isBinary ? "latin1" : "utf8");
+    const more = type ? { "content-type": type, "content-length": String(content.length) } : {};
     const block = Buffer.concat(
       Object.entries({ ...fields, ...more }).map(([name, value]) => literal(name, value)),
     );
-    const parts = [
-      frame(FrameType.HEADERS, Flag.END_HEADERS | (body ? 0 : Flag.END_STREAM), block),
-    ];
-    if (body) {
-      if (Buffer.byteLength(body) > DEFAULT_FRAME_SIZE)
-        throw new RangeError("a prepared body has to fit into a frame");
-      this.#frames.push(parts[0]!.length);
-      parts.push(frame(FrameType.DATA, Flag.END_STREAM, Buffer.from(body)));
+    const head = frame(FrameType.HEADERS, Flag.END_HEADERS | (body ? 0 : Flag.END_STREAM), block);
+    const parts = [head];
+    for (let start = 0; start < content.length; start += DEFAULT_FRAME_SIZE) {
+      const end = start + DEFAULT_FRAME_SIZE;
+      this.#frames.push(head.length + (parts.length - 1) * HEADER_SIZE + start);
+      const flags = end >= content.length ? Flag.END_STREAM : 0;
+      parts.push(frame(FrameType.DATA, flags, content.subarray(start, end)));
     }
-    const bytes = Buffer.concat(parts);
-    for (let i = bytes.indexOf(NUMBER); i >= 0; i = bytes.indexOf(NUMBER, i + 1))
-      this.#numbers.push(i);
-    this.#bytes = bytes;
+    // A placeholder in the body may lie across two frames.
+    const offsetOf = (i: number) =>
+      head.length + (Math.floor(i / DEFAULT_FRAME_SIZE) + 1) * HEADER_SIZE + i;
+    this.#digits = [
+      ...digitsIn(block).map((i) => HEADER_SIZE + i),
+      ...digitsIn(content).map(offsetOf),
+    ];
+    this.#bytes = Buffer.concat(parts);
+    this.bodyLength = content.length;
   }
 
   write(out: Output, stream: number, number: number): void {
@@ -107,9 +124,9 @@ export class Template {
     const { bytes } = out;
     bytes.set(this.#bytes, at);
     for (const begin of this.#frames) putUint32(bytes, at + begin + 5, stream);
-    for (const begin of this.#numbers)
-      for (let i = NUMBER.length - 1, rest = number; i >= 0; i--, rest = Math.floor(rest / 10))
-        bytes[at + begin + i] = 48 + (rest % 10);
+    const text = String(number).padStart(NUMBER.length, "0");
+    for (let i = 0; i < this.#digits.length; i++)
+      bytes[at + this.#digits[i]!] = text.charCodeAt(i % NUMBER.length);
   }
 }
 
@@ -119,6 +136,8 @@ export class Connection {
   readonly #handler: Handler;
   readonly #reader: FrameReader;
   #socket: Socket<unknown> | undefined;
+  readonly #queued: { template: Template; stream: number; number: number }[] = [];
+  #sendWindow = DEFAULT_WINDOW;
   #received = 0;
   #next = 1;
 
@@ -127,7 +146,7 @@ export class Connection {
     this.#reader = new FrameReader(0xffffff, (...all) => this.#frame(...all));
     this.#out.append(clientPreface);
     settingsFrame(this.#out, [[Setting.INITIAL_WINDOW_SIZE, MAX_WINDOW]]);
-    wordFrame(this.#out, FrameType.WINDOW_UPDATE, 0, MAX_WINDOW - 65_535);
+    wordFrame(this.#out, FrameType.WINDOW_UPDATE, 0, MAX_WINDOW - DEFAULT_WINDOW);
   }
 
   static async open(host: string, handler: Handler): Promise<Connection> {
@@ -168,12 +187,17 @@ export class Connection {
   request(template: Template, number: number): number {
     const stream = this.#next;
     this.#next += 2;
-    template.write(this.#out, stream, number);
+    this.#queued.push({ template, stream, number });
     return stream;
   }
 
   flush(): void {
     const out = this.#out;
+    while (this.#queued[0] && this.#queued[0].template.bodyLength <= this.#sendWindow) {
+      const { template, stream, number } = this.#queued.shift()!;
+      this.#sendWindow -= template.bodyLength;
+      template.write(out, stream, number);
+    }
     if (!this.#socket || out.start === out.end) return;
     out.markWritten(Math.max(0, this.#socket.write(out.bytes.subarray(out.start, out.end))));
   }
@@ -198,7 +222,9 @@ export class Connection {
         throw new Error("a head that the load generator can't read");
       const { fields } = this.#decoder.decode(bytes.subarray(start, end));
       if (fields[0] === ":status") this.#handler.head(stream, Number(fields[1]));
-    } else if (type === FrameType.SETTINGS && !(flags & Flag.ACK))
+    } else if (type === FrameType.WINDOW_UPDATE && stream === 0)
+      this.#sendWindow += getUint32(bytes, start);
+    else if (type === FrameType.SETTINGS && !(flags & Flag.ACK))
       this.#out.append(frame(FrameType.SETTINGS, Flag.ACK, new Uint8Array(0)));
     else if (type === FrameType.PING && !(flags & Flag.ACK))
       this.#out.append(frame(FrameType.PING, Flag.ACK, copyBytes(bytes, start, end)));

@@ -37,7 +37,7 @@ func cpuSeconds() float64 {
 
 func main() {
 	var j job
-	if err := json.Unmarshal([]byte(os.Args[1]), &j); err != nil {
+	if err := json.NewDecoder(os.Stdin).Decode(&j); err != nil {
 		log.Fatal(err)
 	}
 	client := &http.Client{Transport: &http.Transport{

@@ -1,4 +1,4 @@
-// The load generator: `bun load.ts JOB` prints "ready" when connected, sends the requests, and
+// The load generator: `bun load.ts < JOB` prints "ready" when connected, sends the requests, and
 // prints the result as JSON. SIGTERM stops it early.
 import { Connection, type Handler, type Prepared, Template } from "./connection.ts";
 
@@ -110,6 +110,6 @@ async function run(job: Job): Promise<LoadResult> {
 }
 
 if (import.meta.main) {
-  console.log(JSON.stringify(await run(JSON.parse(process.argv[2]!) as Job)));
+  console.log(JSON.stringify(await run((await Bun.stdin.json()) as Job)));
   process.exit(0);
 }

@@ -107,7 +107,15 @@ export const role = {
   rules: [
     {
       apiGroups: ["", "apps", "example.com"],
-      resources: ["pods", "pods/status", "configmaps", "deployments", "databases"],
+      resources: [
+        "pods",
+        "pods/status",
+        "configmaps",
+        "deployments",
+        "databases",
+        "rulesets",
+        "rulesets/status",
+      ],
       verbs: ["get", "list", "watch", "create", "update", "patch", "delete"],
     },
   ],

@@ -18,6 +18,7 @@ export interface Programs {
   name: string;
   store: string[];
   apiserver: string[];
+  isUpstream?: boolean;
 }
 
 export const programsOf = ({ name, path }: OwnBuild): Programs => ({

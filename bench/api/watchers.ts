@@ -1,4 +1,4 @@
-// Counts the events of many watches: `bun watchers.ts JOB` prints "ready" when all are open, makes
+// Counts the events of many watches: `bun watchers.ts < JOB` prints "ready" when all are open, makes
 // the changes, and prints the result as JSON.
 import { Connection, type Handler, type Prepared, Template } from "./connection.ts";
 
@@ -93,6 +93,6 @@ async function run({
 }
 
 if (import.meta.main) {
-  console.log(JSON.stringify(await run(JSON.parse(process.argv[2]!) as WatchJob)));
+  console.log(JSON.stringify(await run((await Bun.stdin.json()) as WatchJob)));
   process.exit(0);
 }

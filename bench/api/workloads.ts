@@ -2,6 +2,7 @@
 import { NUMBER, type Prepared } from "./connection.ts";
 import type { Load } from "./load.ts";
 import { configMap, database, deployment, pod } from "./objects.ts";
+import type { Subscription } from "./subscribers.ts";
 
 export interface Workload extends Load {
   what: string;
@@ -9,6 +10,10 @@ export interface Workload extends Load {
   beside?: Load & { what: string };
   /** The target ratio to upstream's throughput, for a cold server on all CPUs. */
   aim?: string;
+  /** The target ratio of CPU time, if it is not that of all concurrent requests. */
+  cpuAim?: string;
+  /** Watches that are open meanwhile. The workload ends when they have all its events. */
+  watched?: Subscription;
 }
 
 export interface Sizes {
@@ -20,12 +25,13 @@ export interface Sizes {
 
 const FIRST = 300;
 const BULK = 2000;
-const MANY = 16;
-const NAME = `shop-${NUMBER}`;
-const PROTOBUF = "application/vnd.kubernetes.protobuf";
-const STRATEGIC = "application/strategic-merge-patch+json";
+export const MANY = 16;
+export const NAME: string = `shop-${NUMBER}`;
+export const PROTOBUF = "application/vnd.kubernetes.protobuf";
+export const APPLY = "application/apply-patch+yaml";
+export const STRATEGIC = "application/strategic-merge-patch+json";
 
-const send = (
+export const send = (
   method: Prepared["method"],
   path: string,
   object: object,
@@ -80,7 +86,7 @@ export function workloads(namespace: string, { changes, seconds }: Sizes): Workl
     "PATCH",
     `${deployments}/${NAME}?fieldManager=bench`,
     deployment(NAME, 1),
-    "application/apply-patch+yaml",
+    APPLY,
   );
   const some = { requests: changes, inFlight: MANY };
   return [
