@@ -1,10 +1,12 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
+import { logger } from "../platform/log.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { untilTrue } from "../testing/until.ts";
 import { EventRecorder, SeriesRecorder } from "./events.ts";
+import { MAX_QUEUED_BYTES, MIN_WRITES } from "./model/event-queue.ts";
 import { coreEvents, events, resource } from "./resources.ts";
 import type { Target } from "./transport.ts";
 
@@ -161,6 +163,57 @@ test("events of many objects don't wait for each other, and those of one keep th
   await r.flush();
   expect(written.length).toBe(62);
   expect(written.indexOf("slow 1")).toBeLessThan(written.indexOf("slow 2"));
+});
+
+test.each([
+  ["v1", EventRecorder, coreEvents],
+  ["events.k8s.io/v1", SeriesRecorder, events],
+] as const)("in %s, every Event of a burst is written", async (_, Recorder, kind) => {
+  const api = new MemoryApi();
+  const r = new Recorder(api, { component: "c" });
+  for (let i = 0; i < 1500; i++)
+    r.event({ ...pod, name: `pod-${i}`, uid: `u${i}` }, "Normal", "Scheduled", "so");
+  await r.flush();
+  expect((await api.list(kind)).items).toHaveLength(1500);
+});
+
+test("an outage keeps as many Events as fit in memory, and they are written after it", async () => {
+  const clock = new SimulatedClock();
+  const api = new MemoryApi(clock);
+  api.beforeWrite = () => {
+    throw new Error("connection refused");
+  };
+  const warnings: unknown[] = [];
+  const log = { ...logger("c"), info() {}, warn: (...line: unknown[]) => warnings.push(line) };
+  const r = new EventRecorder(api, { component: "c", clock, log });
+  const annotations = { large: "x".repeat(MAX_QUEUED_BYTES / 7) };
+  for (let i = 0; i < 5; i++) r.event(pod, "Normal", `R${i}`, "so", { annotations });
+  annotations.large = "";
+  await untilTrue(() => clock.nextTimerDelay !== undefined);
+  api.beforeWrite = () => {};
+  clock.advance(10_000);
+  await r.flush();
+  const { items } = await resource(api, coreEvents, "default").list();
+  expect(items.map(({ reason }) => reason)).toEqual(["R0", "R1", "R2"]);
+  expect(warnings).toEqual([["Dropped events because the queue was full", { events: 2 }]]);
+});
+
+test("stopping writes the queued Events, but gives up at the first failure", async () => {
+  const api = new MemoryApi();
+  const recordAndStop = (): Promise<void> => {
+    const r = new EventRecorder(api, { component: "c" });
+    for (let i = 0; i < 40; i++) r.event({ ...pod, uid: `u${i}` }, "Normal", "A", "a");
+    return r.stop();
+  };
+  await recordAndStop();
+  expect((await api.list(coreEvents)).items).toHaveLength(40);
+  let tried = 0;
+  api.beforeWrite = () => {
+    tried++;
+    throw new Error("connection refused");
+  };
+  await recordAndStop();
+  expect(tried).toBe(MIN_WRITES);
 });
 
 test("a note is cut to 1024 bytes", async () => {

@@ -16,6 +16,7 @@ import { LruCache } from "../platform/model/lru-cache.ts";
 import { hostname } from "../platform/process-info.ts";
 import { type Clock, realClock, type Timer, UNREF, wait } from "../platform/time/clock.ts";
 import { TokenBucket } from "../platform/time/token-bucket.ts";
+import { EventQueue, type QueuedEvent } from "./model/event-queue.ts";
 import { coreEvents, events } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
@@ -79,33 +80,32 @@ export function referenceTo(
 const MAX_TRIES = 12;
 /** The maximum delay before a retry, in milliseconds. */
 const MAX_RETRY_DELAY = 10_000;
-/** Milliseconds for writes in flight to finish when the recorder stops. */
+/** Milliseconds for the queued events to be written when the recorder stops. */
 const STOP_GRACE = 500;
-const MAX_QUEUED = 1000;
+/** The memory of a queued event's objects and short strings, in bytes. */
+const EVENT_OVERHEAD = 800;
 
-/** How many events are written concurrently. */
-const WRITE_QUEUE_COUNT = 16;
+type Write = () => Promise<void>;
 
-interface WriteQueue {
-  readonly queue: (() => Promise<void>)[];
-  draining: Promise<void> | undefined;
+/** Estimates a queued event's memory. Its key in the recorder's cache has a copy of the message. */
+function bytesOf(key: string, message: string, annotations: Record<string, string> = {}): number {
+  let characters = key.length + message.length;
+  for (const name in annotations) characters += name.length + annotations[name]!.length;
+  return EVENT_OVERHEAD + 2 * characters;
 }
 
-/**
- * Writes the events of one object in order, so that the patch that increments an Event's count is
- * never sent before the Event exists.
- */
+/** Writes a recorder's events in the background. */
 abstract class Writer {
   protected readonly transport: ApiTransport;
   protected readonly options: RecorderOptions;
   protected readonly clock: Clock;
   readonly #log: Logger;
   readonly #failures: FailureLog;
-  readonly #writeQueues = Array.from(
-    { length: WRITE_QUEUE_COUNT },
-    (): WriteQueue => ({ queue: [], draining: undefined }),
-  );
-  #waiting = 0;
+  readonly #queue = new EventQueue<Write>();
+  /** Resolves when the queue is empty. */
+  #drained: PromiseWithResolvers<void> | undefined;
+  /** Whether the recorder has stopped, and discards the rest of its queue. */
+  #isAbandoned = false;
   #dropped = 0;
   readonly #end = new AbortController();
 
@@ -121,62 +121,65 @@ abstract class Writer {
     });
   }
 
-  protected enqueue({ uid, name }: coreV1.ObjectReference, write: () => Promise<void>): void {
+  protected enqueue({ uid, name }: coreV1.ObjectReference, bytes: number, write: Write): void {
     if (this.#end.signal.aborted) return;
-    if (this.#waiting >= MAX_QUEUED) {
-      this.#dropped++;
-      return;
-    }
-    this.#waiting++;
-    const writeQueue = this.#writeQueues[writeQueueIndex(uid ?? name ?? "")]!;
-    writeQueue.queue.push(write);
-    writeQueue.draining ??= this.#drain(writeQueue);
+    if (this.#queue.add(uid ?? name ?? "", bytes, write)) this.#startWrites();
+    else this.#dropped++;
   }
 
-  async #drain(writeQueue: WriteQueue): Promise<void> {
-    for (let next = writeQueue.queue.shift(); next; next = writeQueue.queue.shift()) {
-      this.#waiting--;
-      for (let attempt = 1; ; attempt++) {
-        try {
-          await next();
-          this.#failures.succeeded();
-          break;
-        } catch (error) {
-          // Only connection errors are retried: the server would reject the event again.
-          if (error instanceof StatusError || attempt >= MAX_TRIES || this.#end.signal.aborted) {
-            const err = errorMessage(error);
-            // This is expected if the namespace is terminating or deleted.
-            if (isNotFound(error) || isNamespaceTerminating(error))
-              this.#log.info("Server rejected event (will not retry!)", { err }, 4);
-            else this.#failures.failed("Unable to write event", error);
-            break;
-          }
-          await wait(this.clock, MAX_RETRY_DELAY * Math.random(), this.#end.signal);
-        }
-      }
+  #startWrites(): void {
+    for (let event = this.#queue.take(); event; event = this.#queue.take()) {
+      if (this.#isAbandoned) this.#queue.done(event, false);
+      else void this.#write(event);
     }
-    writeQueue.draining = undefined;
-    if (this.#waiting > 0 || this.#dropped === 0) return;
+    if (this.#queue.size > 0) return;
+    this.#drained?.resolve();
+    this.#drained = undefined;
+    if (this.#dropped === 0) return;
     this.#log.warn("Dropped events because the queue was full", { events: this.#dropped });
     this.#dropped = 0;
   }
 
-  #allWritten(): Promise<unknown> {
-    return Promise.all(this.#writeQueues.map(({ draining }) => draining));
+  async #write(event: QueuedEvent<Write>): Promise<void> {
+    let isServed = true;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await event.value();
+        this.#failures.succeeded();
+        break;
+      } catch (error) {
+        // Only connection errors are retried: the server would reject the event again.
+        if (error instanceof StatusError || attempt >= MAX_TRIES || this.#end.signal.aborted) {
+          // This is expected if the namespace is terminating or deleted.
+          isServed = isNotFound(error) || isNamespaceTerminating(error);
+          const err = errorMessage(error);
+          if (isServed) this.#log.info("Server rejected event (will not retry!)", { err }, 4);
+          else this.#failures.failed("Unable to write event", error);
+          break;
+        }
+        await wait(this.clock, MAX_RETRY_DELAY * Math.random(), this.#end.signal);
+      }
+    }
+    if (!isServed && this.#end.signal.aborted) this.#isAbandoned = true;
+    this.#queue.done(event, isServed);
+    this.#startWrites();
   }
 
   /** Resolves when every event recorded so far has been written or dropped. */
   async flush(): Promise<void> {
-    await this.#allWritten();
+    if (this.#queue.size === 0) return;
+    this.#drained ??= Promise.withResolvers();
+    await this.#drained.promise;
   }
 
+  /** Goes on writing the queued events for half a second, or until a write fails. */
   async stop(): Promise<void> {
     this.#end.abort();
-    for (const { queue } of this.#writeQueues) queue.length = 0;
-    if (this.#writeQueues.every(({ draining }) => !draining)) return;
+    if (this.#queue.size === 0) return;
     const written = new AbortController();
-    void this.#allWritten().finally(() => written.abort());
+    void this.flush().finally(() => written.abort());
     await wait(realClock, STOP_GRACE, written.signal);
+    this.#isAbandoned = true;
   }
 }
 
@@ -188,12 +191,6 @@ function eventName({ name }: coreV1.ObjectReference, now: number): string {
     name,
     `.${(BigInt(now) * 1_000_000n + (sequence++ % 1_000_000n)).toString(16)}`,
   );
-}
-
-function writeQueueIndex(id: string): number {
-  let hash = 0;
-  for (let i = 0; i < id.length; i++) hash = (Math.imul(hash, 31) + id.charCodeAt(i)) | 0;
-  return (hash >>> 0) % WRITE_QUEUE_COUNT;
 }
 
 /**
@@ -260,7 +257,7 @@ export class EventRecorder extends Writer implements EventSink {
     const time = timestamp(now);
     const namespace = regarding.namespace ?? "default";
     const name = eventName(regarding, now);
-    this.enqueue(regarding, async () => {
+    this.enqueue(regarding, bytesOf(key, text, details.annotations), async () => {
       const before = this.#written.get(key);
       if (before) {
         try {
@@ -309,6 +306,7 @@ const SERIES_REFRESH = 1_800_000;
 
 interface Series {
   readonly event: eventsV1.Event;
+  readonly bytes: number;
   count: number;
   lastObservedTime: number;
   /** On the monotonic clock. */
@@ -358,6 +356,7 @@ export class SeriesRecorder extends Writer implements EventSink {
         note: truncateNote(note),
         type,
       },
+      bytes: bytesOf(key, note, details.annotations),
       count: 0,
       lastObservedTime: now,
       observedAt: elapsed,
@@ -396,7 +395,7 @@ export class SeriesRecorder extends Writer implements EventSink {
     const { event, count, lastObservedTime } = current;
     const { namespace, name = "" } = event.metadata;
     const series = count > 1 && { count, lastObservedTime: microTimestamp(lastObservedTime) };
-    this.enqueue(event.regarding!, async () => {
+    this.enqueue(event.regarding!, current.bytes, async () => {
       if (series) {
         try {
           await this.transport.patch({ ...events, namespace, name }, "merge", { series });
