@@ -43,6 +43,14 @@ export interface ResultHandlerOptions {
   wake(): void;
 }
 
+/** The maximum number of concurrent bindings. Further pods wait in the queue. */
+export const MAX_BINDINGS = 128;
+/**
+ * The same for reports of failures. Without it, a queue of unschedulable pods would produce Events
+ * and patches faster than any API server takes them.
+ */
+export const MAX_REPORTS = 1024;
+
 /** In all methods, `startedAt` is the `performance.now()` at which the attempt started. */
 export class ResultHandler {
   readonly #options: ResultHandlerOptions;
@@ -58,6 +66,11 @@ export class ResultHandler {
   /** The number of bindings in progress. */
   get inFlightBindings(): number {
     return this.#bindings;
+  }
+
+  /** Whether the loop must wait for writes. The end of one wakes it. */
+  get isSaturated(): boolean {
+    return this.#bindings >= MAX_BINDINGS || this.#reports.size >= MAX_REPORTS;
   }
 
   /** Waits for the API writes in progress. */
@@ -367,6 +380,7 @@ export class ResultHandler {
     this.#warn(info, message);
     const write = this.#options.podWrites.markUnscheduled(info, reason, message, nominated);
     const report = Promise.all([write, this.#reports.get(info.key)]).then(([isWritten]) => {
+      if (this.isSaturated) this.#options.wake();
       if (this.#reports.get(info.key) === report) this.#reports.delete(info.key);
       if (!isWritten) this.#retry(info);
     });

@@ -1,7 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { nodes, podDisruptionBudgets, pods } from "../client/resources.ts";
+import type { Target } from "../client/transport.ts";
 import { until } from "../testing/until.ts";
+import { MAX_BINDINGS, MAX_REPORTS } from "./result-handler.ts";
 import { cluster, clusterWith, node, pod } from "./testing.ts";
 
 describe("Scheduler", () => {
@@ -12,6 +14,24 @@ describe("Scheduler", () => {
     await until("the event", async () =>
       (await c.events()).includes("Normal Scheduled Successfully assigned default/web to a"),
     );
+  });
+
+  test("unschedulable pods wait in the queue while too many reports are unanswered", async () => {
+    await using c = await cluster(node("a", { cpu: "1" }));
+    const answer = Promise.withResolvers<void>();
+    let reports = 0;
+    c.api.patch = async <T>(target: Target): Promise<T> => {
+      if (target.resource === "pods") reports++;
+      await answer.promise;
+      return {} as T;
+    };
+    const count = MAX_REPORTS + MAX_BINDINGS + 1;
+    for (let i = 0; i < count; i++) await c.create(pod(`big-${i}`, { requests: { cpu: "2" } }));
+    await until("the Events", async () => (await c.events()).length >= MAX_REPORTS);
+    const unanswered = reports;
+    answer.resolve();
+    expect(unanswered).toBeLessThan(count);
+    await until("every Event", async () => (await c.events()).length === count);
   });
 
   test("keeps a pod from nodes that do not declare a feature that it needs, until one does", async () => {

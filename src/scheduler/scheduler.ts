@@ -38,7 +38,7 @@ import { isResize, type PodInfo } from "./pod-info.ts";
 import { PodWrites, podKind } from "./pod-writes.ts";
 import { Preemptions } from "./preemption.ts";
 import { type Backoff, type QueuedPodInfo, SchedulingQueue } from "./queue.ts";
-import { ResultHandler } from "./result-handler.ts";
+import { MAX_BINDINGS, ResultHandler } from "./result-handler.ts";
 import { SchedulingAlgorithm, type SchedulingFailure } from "./schedule-one.ts";
 import { schedulerOptions } from "./settings.ts";
 import { Topology } from "./topology.ts";
@@ -73,8 +73,6 @@ export interface SchedulerOptions extends Partial<Settings<typeof schedulerOptio
   recorder?: EventSink;
 }
 
-/** The maximum number of concurrent bindings. Further pods wait in the queue. */
-const MAX_BINDINGS = 128;
 /** Milliseconds that the loop runs before it yields to the event loop. */
 const TIME_SLICE = 5;
 
@@ -138,7 +136,8 @@ export class Scheduler implements Component {
     this.#clock = options.clock ?? realClock;
     const measured = this.metrics.requests.wrap(options.transport);
     const tuning = withDefaults(schedulerOptions, options);
-    const transport = rateLimited(measured, tuning, this.#clock, this.#stopController.signal);
+    const limited = () => rateLimited(measured, tuning, this.#clock, this.#stopController.signal);
+    const transport = limited();
     const { random = Math.random } = options;
     this.#log = options.log ?? logger("kube-scheduler");
     const nodesOf = () => this.#cache.nodes();
@@ -212,12 +211,14 @@ export class Scheduler implements Component {
       random,
     });
     const { recorder } = options;
+    // As upstream, Events have a rate limit of their own.
+    const eventTransport = limited();
     const recorderEntries = [...this.#profiles.keys()].map(
       (component) =>
         [
           component,
           recorder ??
-            new SeriesRecorder(transport, { component, clock: this.#clock, log: this.#log }),
+            new SeriesRecorder(eventTransport, { component, clock: this.#clock, log: this.#log }),
         ] as const,
     );
     const recorders: ReadonlyMap<string, EventSink> = new Map(recorderEntries);
@@ -341,7 +342,7 @@ export class Scheduler implements Component {
     for (const key of this.#cache.cleanupAssumedPods(now))
       this.#log.warn("Assumed pod expired before its binding was confirmed", { pod: key });
     const end = performance.now() + TIME_SLICE;
-    while (this.#results.inFlightBindings < MAX_BINDINGS && !this.#awaitingPlugins) {
+    while (!this.#results.isSaturated && !this.#awaitingPlugins) {
       this.#queue.offerFreedRoom(now);
       const batches = this.#nextBatches(now);
       if (batches.length === 0) break;
@@ -385,8 +386,8 @@ export class Scheduler implements Component {
   #armWakeTimer(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    // No timer is needed: the loop is woken when a binding completes or the plugins return.
-    if (this.#results.inFlightBindings >= MAX_BINDINGS || this.#awaitingPlugins) return;
+    // No timer is needed: the loop is woken when a write completes or the plugins return.
+    if (this.#results.isSaturated || this.#awaitingPlugins) return;
     const due = [this.#queue.nextDeadline(), this.#cache.nextExpiry].filter((t) => t !== undefined);
     if (due.length > 0)
       this.#timer = this.#clock.after(Math.max(0, Math.min(...due) - this.#clock.elapsed()), () =>
