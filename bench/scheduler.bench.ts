@@ -41,7 +41,7 @@ async function endToEnd(chosen: readonly Workload[], quick: boolean): Promise<Ro
   const peer = findPeer("kube-scheduler");
   const lines = new Lines("scheduler", ", on an apiserver");
   const add = async (isOurs: boolean, command: readonly string[], workload: Workload) => {
-    const { rate, waits, cpu, memory, preempted, droppedEvents } = await bind(
+    const { rate, waits, cpu, serverCpu, memory, preempted, droppedEvents } = await bind(
       command,
       workload,
       MAX_PODS,
@@ -57,6 +57,7 @@ async function endToEnd(chosen: readonly Workload[], quick: boolean): Promise<Ro
     if (preempted > 0) lines.add(isOurs, preempted, `${name}, preempted`, "pods", "");
     lines.add(isOurs, droppedEvents, `${name}, Scheduled Events dropped`, "%", "", false);
     lines.add(isOurs, cpu, `${name}, CPU time per pod`, "ms", "", false);
+    lines.add(isOurs, serverCpu, `${name}, the servers' CPU time per pod`, "ms", "", false);
     lines.add(isOurs, memory, `${name}, memory`, "MiB", "< 500", false);
   };
   for (const workload of quick ? chosen.slice(0, 1).map(shrunk) : chosen) {

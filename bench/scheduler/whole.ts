@@ -34,12 +34,14 @@ const PROBE = "probe";
 const disabledAdmission = ["ServiceAccount", "TaintNodesByCondition", "Priority"];
 
 export interface BindResult {
-  /** Pods per second, from the first binding or arrival to the last binding. */
+  /** Pods per second, from the first binding or arrival until every pod is bound and has its Event. */
   rate: number;
   /** Milliseconds from each arrival to its binding. */
   waits: number[];
   /** Milliseconds of the scheduler's CPU time for each pod, over the same time as the rate. */
   cpu: number;
+  /** The same for the API server and its store. */
+  serverCpu: number;
   /** Pods that the scheduler has deleted. */
   preempted: number;
   /** The percentage of the bound pods that have got no Scheduled Event. */
@@ -128,6 +130,26 @@ async function backgroundEvent(api: ApiTransport, workload: Workload, i: number)
   await resource(api, pods, "sched-0").delete(pod.metadata.name!);
 }
 
+/**
+ * Calls `onEvent` for each Scheduled Event after `resourceVersion`, until no more arrive. A watch
+ * from the start would take CPU time from what is measured.
+ */
+async function followLateEvents(
+  api: ApiTransport,
+  resourceVersion: string | undefined,
+  onEvent: () => void,
+): Promise<void> {
+  const quiet = new AbortController();
+  const timer = setTimeout(() => quiet.abort(), EVENT_QUIET_TIME);
+  const options = { resourceVersion, fieldSelector: "reason=Scheduled" };
+  const target = { ...coreEvents, metadataOnly: true };
+  for await (const { object } of api.watch(target, options, quiet.signal)) {
+    if (!object.metadata.name?.startsWith("pod-")) continue;
+    timer.refresh();
+    onEvent();
+  }
+}
+
 /** Waits until there are `expected` of them, or until no more arrive. */
 async function countScheduledEvents(api: ApiTransport, expected: number): Promise<number> {
   for (let before = -1; ; await Bun.sleep(EVENT_QUIET_TIME)) {
@@ -164,7 +186,8 @@ export async function bind(
   const waiting = new Set(Array.from({ length: measured }, (_, i) => `pod-${workload.before + i}`));
   const sent = new Map<string, number>();
   const waits: number[] = [];
-  let started: { at: number; cpu: number } | undefined;
+  let started: { at: number; cpu: number; serverCpu: number } | undefined;
+  let lastVersion: string | undefined;
   let [last, preempted] = [0, 0];
   let failure: unknown;
   const stopped = new AbortController();
@@ -182,7 +205,8 @@ export async function bind(
       if (type === "DELETED" && name.startsWith("pod-")) preempted++;
       if (type !== "ADDED" || !(waiting.delete(name) || name === PROBE)) continue;
       last = performance.now();
-      started ??= { at: last, cpu: cpuSecondsOf([scheduler.pid]) };
+      lastVersion = object.metadata.resourceVersion;
+      started ??= { at: last, ...cpuSeconds() };
       if (sent.has(name)) waits.push(last - sent.get(name)!);
     }
     throw new Error("the watch of the pods has ended");
@@ -198,6 +222,10 @@ export async function bind(
     ...gates,
   ];
   const scheduler = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
+  const cpuSeconds = () => ({
+    cpu: cpuSecondsOf([scheduler.pid]),
+    serverCpu: cpuSecondsOf(server.pids),
+  });
   const waitUntil = <T>(what: string, condition: () => T | undefined) =>
     until(`${command[0]} has not ${what}`, 300, async () => {
       if (failure) throw failure;
@@ -213,7 +241,7 @@ export async function bind(
   };
   let timer: ReturnType<typeof setInterval> | undefined;
   try {
-    const { at, cpu } = await waitUntil("bound a pod", () => started);
+    const { at, cpu, serverCpu } = await waitUntil("bound a pod", () => started);
     disturb();
     timer = setInterval(disturb, pauseOf(workload));
     if (workload.arrival) await arrive(api, workload, measured, sent);
@@ -223,14 +251,26 @@ export async function bind(
       measured - waiting.size < slowScheduler.pods;
     await waitUntil("bound all pods", () => waiting.size === 0 || isSlow() || undefined);
     const boundPods = measured - waiting.size;
+    clearInterval(timer);
+    // A slow scheduler is still binding, so its Events would not end.
+    if (waiting.size === 0)
+      await followLateEvents(api, lastVersion, () => (last = performance.now()));
     const rate = (1000 * boundPods) / (last - at);
-    const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / boundPods;
+    const ended = cpuSeconds();
     // The first victim of a short run may not be gone yet.
     if (workload.preempts)
       await until(`${command[0]} has preempted no pod`, 10, async () => preempted > 0 || undefined);
     const memory = memoryOf([scheduler.pid]).pss;
     const droppedEvents = 100 * (1 - (await countScheduledEvents(api, boundPods)) / boundPods);
-    return { rate, waits, cpu: spent, preempted, droppedEvents, memory };
+    return {
+      rate,
+      waits,
+      cpu: (1000 * (ended.cpu - cpu)) / boundPods,
+      serverCpu: (1000 * (ended.serverCpu - serverCpu)) / boundPods,
+      preempted,
+      droppedEvents,
+      memory,
+    };
   } finally {
     clearInterval(timer);
     await background;
