@@ -23,8 +23,11 @@ import type { ApiTransport } from "./transport.ts";
 const MAX_NOTE_BYTES = 1024;
 
 /** Cuts a note to the API server's limit, between two characters. */
-const truncateNote = (note: string): string =>
-  note.slice(0, new TextEncoder().encodeInto(note, new Uint8Array(MAX_NOTE_BYTES)).read);
+function truncateNote(note: string): string {
+  // A UTF-16 code unit takes at most three bytes.
+  if (3 * note.length <= MAX_NOTE_BYTES) return note;
+  return note.slice(0, new TextEncoder().encodeInto(note, new Uint8Array(MAX_NOTE_BYTES)).read);
+}
 
 /** The type of an Event. */
 export type EventType = "Normal" | "Warning";
@@ -322,6 +325,7 @@ export class SeriesRecorder extends Writer implements EventSink {
   readonly #series = new LruCache<Series>(CACHE_SIZE, () => this.clock.elapsed());
   /** The series whose count is ahead of their Event's. */
   readonly #unwritten = new Set<Series>();
+  readonly #instance = this.options.host ?? `${this.options.component}-${hostname()}`;
   #timer: Timer | undefined;
 
   event(
@@ -336,7 +340,6 @@ export class SeriesRecorder extends Writer implements EventSink {
     const action = details.action ?? reason;
     // client-go leaves the note out, and so shows a new one only after the next attempt.
     const key = JSON.stringify([type, action, reason, note, regarding, details.related ?? null]);
-    const { component, host } = this.options;
     const series = this.#series.get(key) ?? {
       event: {
         apiVersion: "events.k8s.io/v1",
@@ -347,8 +350,8 @@ export class SeriesRecorder extends Writer implements EventSink {
           ...(details.annotations ? { annotations: details.annotations } : {}),
         },
         eventTime: microTimestamp(now),
-        reportingController: component,
-        reportingInstance: host ?? `${component}-${hostname()}`,
+        reportingController: this.options.component,
+        reportingInstance: this.#instance,
         action,
         reason,
         regarding,
