@@ -318,6 +318,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   http: {
     files: [
+      "src/platform/http/bun-socket.ts",
       "src/platform/http/client.ts",
       "src/platform/http/dial-queue.ts",
       "src/platform/http/dial.ts",
@@ -327,6 +328,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "src/platform/http/socket-engine.ts",
     ],
     tests: [
+      "src/platform/http/bun-socket",
       "src/platform/http/client",
       "src/platform/http/dial",
       "src/platform/http/external",

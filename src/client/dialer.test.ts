@@ -2,9 +2,11 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
-import { connect } from "node:net";
+import { createSecureServer } from "node:http2";
+import { type AddressInfo, connect } from "node:net";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { urlPort } from "../platform/url-port.ts";
+import { Connection } from "../rpc/http2/connection.ts";
 import { testApiserver } from "../rpc/testing/apiserver.ts";
 import { echoPod } from "../rpc/testing/echo-pod.ts";
 import { startApiServer } from "../testing/api-server.ts";
@@ -187,7 +189,8 @@ test.each([
     balancer.silence();
     await setup.remove("old");
     await setup.create("new");
-    clock.advance(MAX_SILENCE);
+    // In HTTP/2, a ping finds it first.
+    clock.advance(http1 ? MAX_SILENCE : 60_000);
     await until("the missed events", () => seen.length === 3);
     await setup.create("later");
     await until("a later event", () => seen.length === 4);
@@ -196,19 +199,51 @@ test.each([
   },
 );
 
-test("a request that gets no response takes its connection out of use", async () => {
+test("an API server answers the pings on a quiet connection", async () => {
   await using setup = await startBalancedServer();
-  const { balancer, clock, config } = setup;
+  const { clock, config } = setup;
   using transport = transportFor(config, { clock });
-  await transport.raw("/version");
-  balancer.silence();
-  const impatient = new AbortController();
-  const lost = transport.send({ method: "GET", path: "/version", signal: impatient.signal });
-  clock.advance(10_000);
-  impatient.abort(new Error("too slow"));
-  await expect(lost).rejects.toThrow("too slow");
-  expect(await transport.raw("/version")).toHaveProperty("gitVersion");
+  const path = "/api/v1/namespaces/default/secrets?watch=true&timeoutSeconds=1";
+  const text = (await transport.send({ method: "GET", path, signal })).text();
+  // A server with gRPC's policy would refuse the fourth.
+  for (let i = 0; i < 5; i++) {
+    using received = spyOn(Connection.prototype, "onPing");
+    clock.advance(45_000);
+    await until("the answer", () => received.mock.calls.some(([, isAck]) => isAck));
+  }
+  expect(await text).toBe("");
 });
+
+test("a followed log fails within a minute after its connection goes silent", async () => {
+  await using server = createSecureServer(keyPair, (_, response) => response.write("a\n"));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  using balancer = await startBalancer((server.address() as AddressInfo).port);
+  const clock = new SimulatedClock();
+  using transport = transportFor({ server: `https://127.0.0.1:${balancer.port}` }, { clock });
+  const log = transport.logs({ namespace: "default", pod: "p", follow: true }, signal);
+  const lines = log[Symbol.asyncIterator]();
+  await lines.next();
+  balancer.silence();
+  clock.advance(60_000);
+  await expect(lines.next()).rejects.toThrow(/\/log": the connection is silent/);
+});
+
+test.each([false, true])(
+  "a request that gets no response takes the connections out of use; HTTP/1.1: %p",
+  async (http1) => {
+    await using setup = await startBalancedServer();
+    const { balancer, clock, config } = setup;
+    using transport = transportFor(config, { clock, http1 });
+    await Promise.all([transport.raw("/version"), transport.raw("/version")]);
+    balancer.silence();
+    const impatient = new AbortController();
+    const lost = transport.send({ method: "GET", path: "/version", signal: impatient.signal });
+    clock.advance(10_000);
+    impatient.abort(new Error("too slow"));
+    await expect(lost).rejects.toThrow("too slow");
+    expect(await transport.raw("/version")).toHaveProperty("gitVersion");
+  },
+);
 
 test.each(["rest", "grpc-web"] as const)(
   "the server's warnings are printed once each, or go to onWarning: %s",

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { HttpClient } from "../platform/http/client.ts";
 import type { ProxyServer } from "../platform/http/dial.ts";
 import { causeOfRequestError } from "../platform/http/request-error.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import { unlessAborted } from "../platform/time/wait.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { http2Engine } from "../rpc/transport/http2-engine.ts";
@@ -13,6 +14,13 @@ import type { Fetch, ProxySetting } from "./dial-options.ts";
 /** A proxy may try an unreachable address for minutes, and the request needs time to go direct. */
 const FALLBACK_TIMEOUT = 10_000;
 
+interface DialerOptions {
+  /** Applies without a `proxyUrl`. */
+  environmentProxy?: ProxySetting | undefined;
+  http1?: boolean;
+  clock?: Clock;
+}
+
 export class Dialer implements Disposable {
   readonly #server: string;
   readonly #setting: ProxySetting | undefined;
@@ -21,13 +29,9 @@ export class Dialer implements Disposable {
   #proxy: ProxyServer | undefined;
   #forwardingChecked: Promise<void> | undefined;
 
-  /** @param environmentProxy applies without a `proxyUrl` */
   constructor(
     { server, proxyUrl }: { server: string; proxyUrl?: string | undefined },
-    {
-      environmentProxy,
-      http1,
-    }: { environmentProxy?: ProxySetting | undefined; http1?: boolean } = {},
+    { environmentProxy, http1, clock }: DialerOptions = {},
   ) {
     this.#server = server;
     this.#setting = proxyUrl ? { url: proxyUrl } : environmentProxy;
@@ -42,6 +46,7 @@ export class Dialer implements Disposable {
     this.#http = new HttpClient({
       http2: http1 ? undefined : http2Engine,
       proxy: () => this.#proxy,
+      clock,
     });
   }
 
@@ -50,10 +55,7 @@ export class Dialer implements Disposable {
     return this.#http.generation;
   }
 
-  /**
-   * Makes new requests open new connections, unless that has happened since `pool` was current. An
-   * engine would use a silent connection forever.
-   */
+  /** Makes new requests open new connections, unless that has happened since `pool` was current. */
   abandon(pool: number): void {
     if (pool === this.pool) this.#http.close();
   }

@@ -28,7 +28,7 @@ function clientOf(states: Record<string, State>) {
         signal!.addEventListener("abort", () => reject(signal!.reason)),
       );
     if (state === "killed")
-      throw Object.assign(new Error("connection refused"), { code: "ConnectionRefused" });
+      throw Object.assign(new Error("connection refused"), { code: "ECONNREFUSED" });
     if (state === "hung") return aborted();
     if (isProbe) return new Response("", { status: state === "ready" ? 200 : 500 });
     if (searchParams.has("watch")) return new Response(new ReadableStream({ pull: aborted }));

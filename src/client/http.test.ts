@@ -373,7 +373,7 @@ test("impersonation headers go with each request, and several groups are rejecte
   expect(() => client(["dev", "ops"])).toThrow("one group can be impersonated, not 2: dev, ops");
 });
 
-describe("more watches than Bun's fetch runs at a time", () => {
+describe("hundreds of watches at a time", () => {
   const WATCHES = 270;
 
   async function listenAsProxy(): Promise<{ url: string; tunnels: () => number }> {

@@ -6,7 +6,7 @@ import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { badRequest, type Status, StatusError } from "../api/status.ts";
-import { FETCH_BUDGET, type FetchOptions } from "../platform/http/request.ts";
+import type { FetchOptions } from "../platform/http/request.ts";
 import { requestError } from "../platform/http/request-error.ts";
 import { streamChunks } from "../platform/stream-chunks.ts";
 import { type Clock, MAX_TIMER_DELAY, realClock, wait } from "../platform/time/clock.ts";
@@ -97,8 +97,8 @@ export interface HttpTransportOptions {
 /** Milliseconds after a watch's timeoutSeconds at which its connection is considered lost. */
 const WATCH_GRACE = 30_000;
 
-/** Milliseconds that a request must have waited in vain before its connection is abandoned. */
-const MIN_UNANSWERED = 1000;
+/** Requests other than watches and logs. Over HTTP/1.1, each needs a connection. */
+const MAX_IN_FLIGHT = 100;
 
 export class HttpTransport implements ApiTransport {
   readonly deletesWithStatus = true;
@@ -114,9 +114,8 @@ export class HttpTransport implements ApiTransport {
   readonly #intercept: Interceptor;
   readonly #clock: Clock;
   readonly #onWarning: OnWarning | undefined;
-  readonly #inFlightLimiter = new InFlightLimiter(FETCH_BUDGET);
+  readonly #inFlightLimiter = new InFlightLimiter(MAX_IN_FLIGHT);
   readonly #closed = new AbortController();
-  #responses = 0;
 
   constructor(config: RestConfig, options: HttpTransportOptions = {}) {
     this.#config = config;
@@ -421,28 +420,16 @@ export class HttpTransport implements ApiTransport {
       const options: FetchOptions = { method, headers, body, signal };
       options.duration = timeout ? "short" : "long";
       if (this.#tls) options.tls = keyPair ? { ...this.#tls, ...keyPair } : this.#tls;
-      const { pool } = this.#dialer;
-      const responses = this.#responses;
-      const sentAt = this.#clock.elapsed();
       let response: Response;
       try {
         const send = (): Promise<Response> =>
           this.#intercept(this.#base + path, options, this.#dialer.fetch);
         response = await (timeout ? this.#inFlightLimiter.run(send) : send());
       } catch (error) {
-        const isUnanswered = signal.aborted && this.#clock.elapsed() - sentAt >= MIN_UNANSWERED;
-        if (isUnanswered && responses === this.#responses) this.#dialer.abandon(pool);
         const code = (error as { code?: string }).code;
-        if (
-          method === "GET" &&
-          !signal.aborted &&
-          attempt === 0 &&
-          closedConnectionCodes.has(code ?? "")
-        )
-          continue;
+        if (method === "GET" && !signal.aborted && attempt === 0 && code === "ECONNRESET") continue;
         throw error;
       }
-      this.#responses++;
       if (this.#onWarning) reportWarnings(response, this.#onWarning);
       if (response.ok) return response;
       const retryAfter = Number(response.headers.get("retry-after") ?? Number.NaN);
@@ -476,9 +463,6 @@ function stripManagedFields(object: unknown): void {
   // `delete` would be slower, and would deoptimize the object.
   if (metadata?.managedFields) (metadata as { managedFields?: unknown }).managedFields = undefined;
 }
-
-/** The engines' error codes for a connection that the server has closed. */
-const closedConnectionCodes = new Set(["ECONNRESET", "ConnectionClosed"]);
 
 function deleteBody(options?: DeleteOptions): string {
   return jsonSerializer.encodeObject({ kind: "DeleteOptions", apiVersion: "v1", ...options });

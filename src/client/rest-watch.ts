@@ -1,7 +1,9 @@
 // A watch over REST. A balancer can keep a connection open and forward nothing, so a watch that has
-// been silent for too long continues on a new connection.
+// been silent for too long continues on a new connection. The HTTP client's pings do not suffice:
+// HTTP/1.1 and browsers have none, and a balancer may answer them itself.
 import type { KubeList, KubeObject } from "../api/object.ts";
 import { isForbidden, isGone } from "../api/status.ts";
+import { isSilence, SilentConnection } from "../platform/http/silence.ts";
 import { type Clock, type Timer, UNREF } from "../platform/time/clock.ts";
 import type { Dialer } from "./dialer.ts";
 import type { WatchEvent, WatchOptions } from "./transport.ts";
@@ -60,7 +62,7 @@ class SilenceTimer {
     const left =
       this.#deadline === undefined ? MAX_SILENCE : this.#deadline - this.#clock.elapsed();
     if (left > 0) this.#timer = this.#clock.after(left, () => this.#check(), UNREF);
-    else this.#expired.abort(new Error("the connection is silent"));
+    else this.#expired.abort(new SilentConnection());
   }
 }
 
@@ -160,15 +162,14 @@ export async function* restWatch(
         }
       }
     } catch (error) {
-      // A server that could be heard would have ended the watch.
-      if (signal.aborted && secondsLeft() < 0) dialer.abandon(pool);
       if (signal.aborted) return;
       // The caller did not choose this version, so its expiry is like the server's timeout.
       if (isResumed && isGone(error)) return;
-      if (!silence.signal.aborted) throw reader ? source.describe(error) : error;
+      if (!silence.signal.aborted && !isSilence(error))
+        throw reader ? source.describe(error) : error;
       dialer.abandon(pool);
       const canResume = position.resourceVersion !== undefined || position.canCatchUp;
-      if (!reader || !canResume) throw source.describe(silence.signal.reason);
+      if (!reader || !canResume) throw source.describe(new SilentConnection());
     } finally {
       silence.cancel();
       await reader?.cancel().catch(() => undefined); // An aborted body has nothing left to cancel.

@@ -1,6 +1,5 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
 
-import { startFetchThread } from "../platform/http/start-fetch.ts";
 import { explainSlowStart } from "./health/conflicts.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
@@ -64,7 +63,6 @@ export async function startComponents(
 async function runSteps(
   start: StartupContext,
 ): Promise<StatusSources & Pick<RunningCluster, "surplusNodes">> {
-  await startFetchThread();
   const machine = await providerOf(start.cluster).prepare(start);
   const hostCidr = machine.hosts?.cidr ?? start.cluster.hostCidr;
   using _ = explainSlowStart({ ...start.cluster, hostCidr }, start.progress);

@@ -129,7 +129,7 @@ export class KubeletClient implements Disposable {
       // The kubelet may have been down, or have a new certificate.
       this.#needsNodeName.delete(`${location.node} ${origin}`);
       const why = `Get "${origin}${path}": ${causeOfRequestError(e as Error)}`;
-      throw (e as { code?: string }).code === "ConnectionRefused"
+      throw (e as { code?: string }).code === "ECONNREFUSED"
         ? serviceUnavailable(why)
         : internalError(why);
     }

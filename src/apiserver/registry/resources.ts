@@ -52,7 +52,7 @@ export class ResourceTable implements Resources {
   readonly tunnels: NodeTunnels = new NodeTunnels(
     (name) => this.mustFind("", "v1", "nodes").watchCache.get(name)?.object as Node | undefined,
   );
-  readonly webhookClient: HttpClient = new HttpClient({ checksExtraCertificates: true });
+  readonly webhookClient: HttpClient = new HttpClient();
   localWebhooks: LocalWebhooks | undefined;
   isOffline = false;
   settings: RequestSettings | undefined;

@@ -223,7 +223,7 @@ export class Balancer implements Component {
     error: NodeJS.ErrnoException,
     overranTimeout: boolean,
   ): void {
-    const refused = error.code === "ECONNREFUSED" || error.code === "ConnectionRefused";
+    const refused = error.code === "ECONNREFUSED";
     if (refused) backend.failures += FAILURE_THRESHOLD;
     else if (!overranTimeout) backend.failures += this.#failureWeight(backend, error);
     if (backend.ready)

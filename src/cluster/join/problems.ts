@@ -54,7 +54,7 @@ export function connectionProblem(server: string, error: Error): string {
   if (/^(ENOTFOUND|EAI_|DNS)/.test(code)) return `${cannot}: the name ${hostname} does not resolve`;
   if (error.name === "TimeoutError" || code === "ETIMEDOUT")
     return `${cannot}: the connection timed out; a firewall may block TCP port ${port}, or that machine is down`;
-  if (/^(ConnectionRefused|ECONNREFUSED|FailedToOpenSocket|E\w+UNREACH)$/.test(code))
+  if (/^(ECONNREFUSED|E\w+UNREACH)$/.test(code))
     return `${cannot}: the connection was refused or has no route; check that the cluster runs, and that no firewall blocks TCP port ${port}`;
   return `${cannot}: ${causeOfRequestError(error)}; check that TCP port ${port} leads to it`;
 }

@@ -11,7 +11,6 @@ import { waitFor } from "../../client/wait-for.ts";
 import { watchAddresses } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
-import { startFetchThread } from "../../platform/http/start-fetch.ts";
 import { cgroupPids, cgroupsError } from "../../platform/linux/cgroup.ts";
 import { logger } from "../../platform/log.ts";
 import { pollUntil, retry, withTimeout } from "../../platform/time/wait.ts";
@@ -216,7 +215,6 @@ export async function startWorker(
   stored: WorkerFile,
   progress: Progress,
 ): Promise<RunningWorker> {
-  await startFetchThread();
   let cluster = await recordStart(dir, stored, progress);
   const session = openSession(dir, cluster);
   const { identity } = session;

@@ -7,7 +7,6 @@ import { dirname } from "node:path";
 import type { ApiServer } from "../../apiserver/mod.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import type { Component } from "../../platform/component.ts";
-import { startFetchThread } from "../../platform/http/start-fetch.ts";
 import { logger, pinLogger, setLogWriter } from "../../platform/log.ts";
 import { restoreJitAfter } from "../../platform/runtime/jit.ts";
 import type { Store } from "../../store/mod.ts";
@@ -93,7 +92,6 @@ async function preloadApiServer(): Promise<void> {
     import("./envtest/server.ts"),
     import("../../apiserver/sockets.ts"),
     import("../../client/etcd/grpc.ts"),
-    startFetchThread(),
   ]);
 }
 

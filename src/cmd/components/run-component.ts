@@ -3,7 +3,6 @@
 import { type HealthOptions, serveHealth } from "../../components/serving/health-server.ts";
 import type { FlagAddress } from "../../components/serving/listen-error.ts";
 import type { Component } from "../../platform/component.ts";
-import { startFetchThread } from "../../platform/http/start-fetch.ts";
 import { sdNotify } from "../../platform/linux/systemd.ts";
 import { restoreJitAfter } from "../../platform/runtime/jit.ts";
 
@@ -38,7 +37,6 @@ export async function runComponent(
 ): Promise<number> {
   const signal = waitForShutdownSignal();
   runningComponents.push(component);
-  await startFetchThread();
   try {
     await Promise.race([component.start().then(onStarted), signal, stopWhen]);
     await Promise.race([signal, stopWhen]);

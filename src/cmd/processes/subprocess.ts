@@ -13,7 +13,6 @@ import { DetachedProgress } from "../../cluster/processes/progress.ts";
 import { serveStatusSocket } from "../../cluster/processes/status-socket.ts";
 import { armWatchdog } from "../../cluster/processes/watchdog.ts";
 import { errorMessage } from "../../platform/errors.ts";
-import { startFetchThread } from "../../platform/http/start-fetch.ts";
 import { logInSystemTimeZone } from "../../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../../platform/log.ts";
 import { deferJitUntilReady, markChildReady } from "../../platform/runtime/jit.ts";
@@ -60,7 +59,7 @@ const subprocessCommand = ({
       setVerbosity(values.v);
       deferJitUntilReady();
       logInSystemTimeZone();
-      const [{ default: start, loadCode }] = await Promise.all([load(), startFetchThread()]);
+      const { default: start, loadCode } = await load();
       if (!(await waitForLaunch(() => loadCode?.(args) ?? []))) return 0;
       // Both the terminal and `up` may send a signal, and the second must not interrupt the
       // shutdown.

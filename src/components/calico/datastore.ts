@@ -77,7 +77,7 @@ export const waitForCrds: (error: unknown) => never = waitIfNotFound(
 
 /** The runtimes' names for a server that cannot be reached. */
 const UNREACHABLE =
-  /ECONN|E(HOST|NET)UNREACH|ETIMEDOUT|ENOTFOUND|EAI_AGAIN|Connection ?(Refused|Closed)|FailedToOpenSocket|TimeoutError/i;
+  /ECONN|E(HOST|NET)UNREACH|ETIMEDOUT|ENOTFOUND|EAI_AGAIN|Connection ?(Refused|Closed)|TimeoutError/i;
 
 function isTemporary(error: unknown): boolean {
   if (error instanceof NotYetError || isUnavailable(error)) return true;

@@ -134,7 +134,7 @@ async function read({ body }: Response, signal: AbortSignal | undefined): Promis
   return Buffer.concat(chunks).subarray(0, MAX_BODY).toString("utf8");
 }
 
-/** Bun's `fetch` would add headers, and normalize the path. */
+/** Each request has its own connection, with the protocol that the action or the server chooses. */
 const clientOptions = (h2c: boolean | undefined): HttpClientOptions => ({
   encodings: [],
   follows: (to, first) => to.hostname === first.hostname,

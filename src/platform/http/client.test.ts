@@ -39,8 +39,7 @@ test.each([
     );
     await once(server.listen(0, "127.0.0.1"), "listening");
     using client = new HttpClient();
-    // Only the socket engine sends a path that begins with two slashes.
-    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}//a`;
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/a`;
     await client.fetch(url);
     const second = client.fetch(url, { method }).then(
       ({ status }) => String(status),

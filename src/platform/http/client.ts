@@ -118,6 +118,8 @@ export class HttpClient implements Disposable {
       try {
         return await route.send(sent);
       } catch (error) {
+        const index = route.isSilent ? this.#routes.indexOf(route) : -1;
+        if (index >= 0) this.#routes.splice(index, 1)[0]!.close();
         // The server may have closed an idle connection just now. A write may have arrived, though.
         if (!(error instanceof StaleConnection && isRead(hop))) throw error;
       }

@@ -13,7 +13,7 @@ import { MAX_DIALING } from "./dial-queue.ts";
 import { directFetch } from "./direct-fetch.ts";
 import { SocketEngine } from "./socket-engine.ts";
 
-/** More than Bun's fetch runs at a time. */
+/** More than the socket engine keeps idle. */
 const count = isExhaustive ? 2000 : 270;
 
 const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unknown>> = {

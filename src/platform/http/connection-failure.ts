@@ -16,8 +16,6 @@ export function connectionFailure(
     ENOTFOUND: `dial tcp: lookup ${hostname}: no such host`,
     EAI_AGAIN: `dial tcp: lookup ${hostname}: Temporary failure in name resolution`,
     ECONNREFUSED: `dial tcp ${host}: connect: connection refused`,
-    ConnectionRefused: `dial tcp ${host}: connect: connection refused`,
-    FailedToOpenSocket: `dial tcp ${host}: failed to open a connection`,
     EHOSTUNREACH: `dial tcp ${host}: connect: no route to host`,
     ENETUNREACH: `dial tcp ${host}: connect: network is unreachable`,
     ETIMEDOUT: `dial tcp ${host}: i/o timeout`,

@@ -111,27 +111,39 @@ async function openTunnel(destination: Destination, signal: AbortSignal): Promis
   return socket;
 }
 
+/** Runs an attempt to connect, with a signal that also aborts when its time is up. */
+export async function withDialTimeout<T>(
+  aborted: Hop["signal"],
+  connect: (signal: AbortSignal) => Promise<T>,
+  timeout: number = DIAL_TIMEOUT,
+): Promise<T> {
+  aborted?.throwIfAborted();
+  const expired = new AbortController();
+  const expire = (): void =>
+    expired.abort(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" }));
+  const timer = setTimeout(expire, timeout);
+  try {
+    return await connect(aborted ? AbortSignal.any([aborted, expired.signal]) : expired.signal);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
 async function attempt(
   destination: Destination,
   aborted: Hop["signal"],
   protocols: readonly string[] | undefined,
   open: (signal: AbortSignal) => Promise<Socket>,
 ): Promise<Socket> {
-  aborted?.throwIfAborted();
   const { proxy } = destination;
-  const expired = new AbortController();
-  const expire = (): void =>
-    expired.abort(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" }));
-  const timer = setTimeout(expire, proxy?.timeout ?? DIAL_TIMEOUT);
-  const signal = aborted ? AbortSignal.any([aborted, expired.signal]) : expired.signal;
+  const connect = async (signal: AbortSignal): Promise<Socket> =>
+    await secured(await open(signal), destination, signal, protocols);
   try {
-    return await secured(await open(signal), destination, signal, protocols);
+    return await withDialTimeout(aborted, connect, proxy?.timeout);
   } catch (error) {
     if (!proxy?.onFailure || aborted?.aborted) throw error;
     const direct = { ...destination, proxy: undefined };
     return await proxy.onFailure(error as Error, () => dial(direct, aborted, protocols));
-  } finally {
-    clearTimeout(timer);
   }
 }
 

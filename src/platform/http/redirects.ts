@@ -25,7 +25,6 @@ export function redirectOf(response: Response, last: Hop, first: Hop): Hop | und
   if (!URL.canParse(location, last.url))
     throw new Error(`failed to parse Location header ${JSON.stringify(location)}`);
   const url = new URL(location, last.url);
-  // Bun's fetch would also read file: and s3: URLs.
   if (url.protocol !== "http:" && url.protocol !== "https:")
     throw new Error(`unsupported protocol scheme ${JSON.stringify(url.protocol.slice(0, -1))}`);
   const isDowngrade = last.url.protocol === "https:" && url.protocol === "http:";

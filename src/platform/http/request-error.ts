@@ -1,6 +1,7 @@
 // Gives the errors of outgoing requests their target and cause, in the words of Go's net/http.
 
 import { connectionFailure } from "./connection-failure.ts";
+import { isSilence, SILENCE } from "./silence.ts";
 
 /** The errors that `requestError` has made, with the part of their message after the URL. */
 const causes = new WeakMap<Error, string>();
@@ -16,6 +17,7 @@ interface Route {
 
 function describe(error: Error, url: URL, { unix, tls }: Route): string {
   if (error.name === "TimeoutError") return "the request timed out";
+  if (isSilence(error)) return SILENCE;
   // The verifier's message says more than its code.
   if (error.message.startsWith("tls: ")) return error.message;
   const code = String((error as { code?: unknown }).code);

@@ -4,11 +4,25 @@ import type { Field } from "./request.ts";
 export const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 export const CONTROL_CHARACTER = /[^\t\x20-\x7e\x80-\uffff]/;
 
-export const trim = (text: string): string => text.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, "");
+const isBlank = (character: string | undefined): boolean => character === " " || character === "\t";
 
-/** Such as X-Api-Key. */
-export const canonicalName = (name: string): string =>
-  name.replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
+export function trim(text: string): string {
+  let start = 0;
+  let end = text.length;
+  while (isBlank(text[start])) start++;
+  while (end > start && isBlank(text[end - 1])) end--;
+  return text.slice(start, end);
+}
+
+/** Such as X-Api-Key. @param name one that `FIELD_NAME` matches */
+export function canonicalName(name: string): string {
+  let result = "";
+  for (let start = 0, end = 0; start < name.length; start = end) {
+    end = name.indexOf("-", start) + 1 || name.length;
+    result += name[start]!.toUpperCase() + name.slice(start + 1, end);
+  }
+  return result;
+}
 
 /** Text in UTF-8, with one character for each byte. */
 const byteString = (text: string): string =>

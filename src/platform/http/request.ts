@@ -50,9 +50,3 @@ export const fieldOf = (fields: readonly Field[], name: string): string | undefi
 
 /** Milliseconds for which an idle connection is kept. API servers close theirs after 90 s. */
 export const IDLE_TIMEOUT = 60_000;
-
-/**
- * The limit on requests in Bun's `fetch`, for long ones and for all others. It runs 256 at a time in
- * a process, also over HTTP/2, and queues the rest. A program that imports kubun needs some too.
- */
-export const FETCH_BUDGET = 100;

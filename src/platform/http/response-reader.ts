@@ -71,20 +71,29 @@ export function keepsAlive({ version, status, fields }: ResponseHead): boolean {
   return version > "HTTP/1.0" || /\bkeep-alive\b/i.test(options);
 }
 
+/** Holds back the source of a reader's bytes. */
+interface Flow {
+  pause(): void;
+  resume(): void;
+}
+
 export class ResponseReader {
-  readonly #socket: Duplex;
+  readonly #flow: Flow;
   readonly #chunks: Buffer[] = [];
+  /** The bytes of the first chunk that have been read. */
+  #offset = 0;
   #buffered = 0;
+  #isPaused = false;
   #isEnded = false;
   #error: { reason: unknown } | undefined;
   #wake: (() => void) | undefined;
   /** The bytes that may still be read as lines. */
   #lineBudget = 0;
+  /** The start of a line whose end has not arrived. */
+  #partialLine = "";
 
-  constructor(socket: Duplex) {
-    this.#socket = socket;
-    socket.on("data", this.#onData).on("error", this.fail);
-    socket.on("end", this.#onEnd).on("close", this.#onEnd).resume();
+  constructor(flow: Flow) {
+    this.#flow = flow;
   }
 
   /** The number of bytes that can be read without waiting. */
@@ -103,11 +112,27 @@ export class ResponseReader {
     this.#wake?.();
   };
 
-  /** Pauses the socket for another reader, and returns what has not been read. */
-  release(): Buffer {
-    this.#socket.pause().off("data", this.#onData).off("end", this.#onEnd);
-    this.#socket.off("close", this.#onEnd);
-    return Buffer.concat(this.#chunks.splice(0));
+  readonly push = (chunk: Buffer): void => {
+    if (chunk.length === 0) return;
+    this.#chunks.push(chunk);
+    this.#buffered += chunk.length;
+    if (this.#buffered > MAX_BUFFERED && !this.#isPaused) {
+      this.#isPaused = true;
+      this.#flow.pause();
+    }
+    this.#wake?.();
+  };
+
+  readonly end = (): void => {
+    this.#isEnded = true;
+    this.#wake?.();
+  };
+
+  /** @param length at most `buffered` */
+  take(length: number): Buffer {
+    const parts: Buffer[] = [];
+    for (let left = length; left > 0; left -= parts.at(-1)!.length) parts.push(this.#take(left));
+    return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   }
 
   async isAtEnd(): Promise<boolean> {
@@ -158,50 +183,58 @@ export class ResponseReader {
     if (isChunked) await this.#fields();
   }
 
-  readonly #onData = (chunk: Buffer): void => {
-    if (chunk.length === 0) return;
-    this.#chunks.push(chunk);
-    this.#buffered += chunk.length;
-    if (this.#buffered > MAX_BUFFERED) this.#socket.pause();
-    this.#wake?.();
-  };
-
-  readonly #onEnd = (): void => {
-    this.#isEnded = true;
-    this.#wake?.();
-  };
-
   #take(limit: number): Buffer {
-    const chunk = this.#chunks[0]!;
-    const bytes = chunk.subarray(0, limit);
-    if (bytes.length < chunk.length) this.#chunks[0] = chunk.subarray(limit);
-    else this.#chunks.shift();
-    this.#buffered -= bytes.length;
-    if (this.#buffered === 0 && this.#socket.isPaused()) this.#socket.resume();
+    const bytes = this.#chunks[0]!.subarray(this.#offset, this.#offset + limit);
+    this.#skip(bytes.length);
     return bytes;
   }
 
-  /** A line without its LF or CRLF. */
-  async #line(): Promise<string> {
-    for (let line = ""; ;) {
-      if (this.#buffered === 0 && (await this.isAtEnd())) throw unexpectedEnd();
-      const end = this.#chunks[0]!.indexOf(NEWLINE) + 1;
-      const part = this.#take(end || this.#buffered);
-      this.#lineBudget -= part.length;
+  /** @param length at most the rest of the first chunk */
+  #skip(length: number): void {
+    this.#offset += length;
+    this.#buffered -= length;
+    if (this.#offset < this.#chunks[0]!.length) return;
+    this.#chunks.shift();
+    this.#offset = 0;
+    if (this.#buffered > 0 || !this.#isPaused || this.#isEnded) return;
+    this.#isPaused = false;
+    this.#flow.resume();
+  }
+
+  /** A line without its LF or CRLF, if all of it has arrived. */
+  #bufferedLine(): string | undefined {
+    while (this.#buffered > 0) {
+      const chunk = this.#chunks[0]!;
+      const end = chunk.indexOf(NEWLINE, this.#offset) + 1;
+      const length = (end || chunk.length) - this.#offset;
+      this.#lineBudget -= length;
       if (this.#lineBudget < 0) throw new Malformed("header line too long");
-      line += part.toString("latin1");
+      const line =
+        this.#partialLine + chunk.toString("latin1", this.#offset, this.#offset + length);
+      this.#skip(length);
+      this.#partialLine = end > 0 ? "" : line;
       if (end > 0) return line.slice(0, line.endsWith("\r\n") ? -2 : -1);
+    }
+    return undefined;
+  }
+
+  async #line(): Promise<string> {
+    for (;;) {
+      const line = this.#bufferedLine();
+      if (line !== undefined) return line;
+      if (await this.isAtEnd()) throw unexpectedEnd();
     }
   }
 
   async #fields(): Promise<Field[]> {
     const lines: string[] = [];
-    for (let line = await this.#line(); line !== ""; line = await this.#line()) {
+    for (;;) {
+      const line = this.#bufferedLine() ?? (await this.#line());
+      if (line === "") return lines.map(parseField);
       if (!/^[ \t]/.test(line)) lines.push(line);
       else if (lines.length > 0) lines[lines.length - 1] += ` ${trim(line)}`;
       else throw new Malformed(`malformed MIME header initial line: ${quote(line)}`);
     }
-    return lines.map(parseField);
   }
 
   async #chunkSize(): Promise<number> {
@@ -209,5 +242,25 @@ export class ResponseReader {
     const [, size] = /^([\da-f]{1,16})(;|[ \t]*$)/i.exec(await this.#line()) ?? [];
     if (size === undefined) throw new Malformed("invalid byte in chunk length");
     return Number.parseInt(size, 16);
+  }
+}
+
+/** Reads from a stream of Node.js. */
+export class StreamReader extends ResponseReader {
+  readonly #socket: Duplex;
+
+  constructor(socket: Duplex) {
+    super(socket);
+    this.#socket = socket;
+    socket.on("data", this.push).on("error", this.fail);
+    socket.on("end", this.end).on("close", this.end).resume();
+  }
+
+  /** Pauses the socket for another reader, and returns what has not been read. */
+  release(): Buffer {
+    this.#socket.pause().off("data", this.push).off("end", this.end).off("close", this.end);
+    // An ended reader does not resume its source.
+    this.end();
+    return this.take(this.buffered);
   }
 }

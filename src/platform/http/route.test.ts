@@ -1,10 +1,10 @@
 // Which requests share a route, and which engine sends each.
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import type { Socket } from "node:net";
+import { SimulatedClock } from "../time/clock.ts";
 import type { Destination } from "./dial.ts";
-import { FetchEngine } from "./fetch-engine.ts";
 import type { Hop } from "./request.ts";
-import { type Http2EngineFactory, Route, type RouteOptions } from "./route.ts";
+import { type Http2EngineFactory, Route } from "./route.ts";
 import { SocketEngine } from "./socket-engine.ts";
 
 const url = new URL("https://a.test");
@@ -14,33 +14,21 @@ const hop: Hop = { method: "POST", url, fields: [] };
 
 let undo: DisposableStack;
 let calls: string[];
-/** The next request by `fetch` fails with it. */
-let failure: Error | undefined;
-let now: number;
 
 beforeEach(() => {
   undo = new DisposableStack();
   calls = [];
-  now = 0;
-  undo.use(spyOn(performance, "now")).mockImplementation(() => now);
-  for (const [name, { prototype }] of [
-    ["fetch", FetchEngine],
-    ["socket", SocketEngine],
-  ] as const) {
-    undo.use(spyOn(prototype, "close")).mockImplementation(() => void calls.push(`close ${name}`));
-    undo.use(spyOn(prototype, "send")).mockImplementation(async () => {
-      calls.push(name);
-      const error = failure;
-      failure = undefined;
-      if (error) throw error;
-      return new Response();
-    });
-  }
+  const { prototype } = SocketEngine;
+  undo.use(spyOn(prototype, "close")).mockImplementation(() => void calls.push("close socket"));
+  undo.use(spyOn(prototype, "send")).mockImplementation(async () => {
+    calls.push("socket");
+    return new Response();
+  });
 });
 afterEach(() => undo.dispose());
 
-async function enginesFor(route: Route, request: Hop = hop): Promise<string> {
-  await route.send(request);
+async function enginesFor(route: Route): Promise<string> {
+  await route.send(hop);
   return calls.splice(0).join();
 }
 
@@ -60,36 +48,31 @@ test.each<Partial<Destination>>([
   expect(route.leadsTo(other.url.origin, other)).toBe(false);
 });
 
-test.each<[string, Partial<Destination>, RouteOptions, string[]]>([
-  ["a direct route", {}, {}, ["fetch", "fetch"]],
-  ["a proxy", { proxy: { url: "http://proxy.test" } }, {}, ["socket", "socket"]],
-  ["a check of the whole chain", {}, { checksExtraCertificates: true }, ["socket", "fetch"]],
-  ["plain HTTP", { url: plain }, { checksExtraCertificates: true }, ["fetch", "fetch"]],
-])("%s chooses its engines", async (_, change, options, engines) => {
-  const route = new Route({ url, tls, ...change }, options);
-  expect([await enginesFor(route), await enginesFor(route)]).toEqual(engines);
-});
-
-test("a request that `fetch` would change takes a socket, and an aborted one nothing", async () => {
+test("an aborted request reaches no engine", async () => {
   const route = new Route({ url, tls }, {});
   await expect(route.send({ ...hop, signal: AbortSignal.abort() })).rejects.toThrow("aborted");
-  expect(await enginesFor(route, { ...hop, method: "GET", body: "a" })).toBe("socket");
+  expect(calls).toEqual([]);
 });
 
-test("only a request that a certificate has stopped is sent again, on a socket", async () => {
-  const route = new Route({ url, tls }, {});
-  const error = (message: string, code: string) => Object.assign(new Error(message), { code });
-  failure = error("reset", "ECONNRESET");
-  await expect(route.send(hop)).rejects.toThrow("reset");
-  expect(calls.splice(0)).toEqual(["fetch"]);
-  for (const message of ["tls: unknown authority", "refused by BoringSSL"]) {
-    failure = error(message, "UNABLE_TO_VERIFY_LEAF_SIGNATURE");
-    expect(await enginesFor(route)).toBe("fetch,socket");
-  }
-  now = 599_999;
-  expect(await enginesFor(route)).toBe("socket");
-  now = 600_000;
-  expect(await enginesFor(route)).toBe("fetch");
+test.each<[string, boolean, number, boolean, boolean]>([
+  ["was aborted after a second", true, 1000, false, true],
+  ["was aborted sooner", true, 999, false, false],
+  ["was aborted after another one was answered", true, 1000, true, false],
+  ["failed by itself", false, 1000, false, false],
+])("a route's silence, after a request that %s", async (_, aborts, waited, hasOther, isSilent) => {
+  const clock = new SimulatedClock();
+  const route = new Route({ url, tls }, { clock });
+  await route.send(hop);
+  const response = Promise.withResolvers<Response>();
+  spyOn(SocketEngine.prototype, "send").mockReturnValueOnce(response.promise);
+  const abort = new AbortController();
+  const sent = route.send({ ...hop, signal: abort.signal });
+  if (hasOther) await route.send(hop);
+  clock.advance(waited);
+  if (aborts) abort.abort();
+  response.reject(new Error("failed"));
+  await expect(sent).rejects.toThrow("failed");
+  expect(route.isSilent).toBe(isSilent);
 });
 
 test("HTTP/2 is tried over TLS and TCP, and hands its socket over if the server lacks it", async () => {
@@ -106,11 +89,11 @@ test("HTTP/2 is tried over TLS and TCP, and hands its socket over if the server 
     () => void calls.push("adopt"),
   );
   for (const destination of [{ url: plain }, { url, tls, unix: "/socket" }])
-    expect(await enginesFor(new Route(destination, { http2 }))).toBe("fetch");
+    expect(await enginesFor(new Route(destination, { http2 }))).toBe("socket");
   const route = new Route({ url, tls }, { http2 });
   expect(await enginesFor(route)).toBe("http2");
   hasHttp2 = false;
   expect(await enginesFor(route)).toBe("http2,adopt,socket");
   route.close();
-  expect(calls).toEqual(["close http2", "close fetch", "close socket"]);
+  expect(calls).toEqual(["close http2", "close socket"]);
 });

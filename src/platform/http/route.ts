@@ -1,8 +1,7 @@
-// The connections to one server with one identity, and the choice of an engine for each request.
+// The connections to one server with one identity, and the choice of a protocol.
 import type { Socket } from "node:net";
-import { isBun } from "../runtime/name.ts";
+import { type Clock, realClock } from "../time/clock.ts";
 import { type Destination, dial } from "./dial.ts";
-import { FetchEngine, isRefusal } from "./fetch-engine.ts";
 import type { Hop } from "./request.ts";
 import { SocketEngine } from "./socket-engine.ts";
 
@@ -17,6 +16,7 @@ export interface Http2Engine {
 export type Http2EngineFactory = (
   destination: Destination,
   onHttp1: (socket: Socket) => void,
+  clock: Clock,
 ) => Http2Engine;
 
 export interface RouteOptions {
@@ -24,17 +24,14 @@ export interface RouteOptions {
   readonly keepAlive?: boolean;
   /** Uses HTTP/2 if a server with TLS has it. The engine is in rpc/transport/http2-engine.ts. */
   readonly http2?: Http2EngineFactory | undefined;
-  /**
-   * On Bun, also checks the certificates that a server sends beside a leaf which needs none of them,
-   * as Go does. `fetch` hides those, so the first request does not use it.
-   */
-  readonly checksExtraCertificates?: boolean;
+  /** Measures how long a connection has been silent. */
+  readonly clock?: Clock | undefined;
   /** Sends each request in place of the engines. `connect` takes the protocols for ALPN. */
   send?(hop: Hop, connect: (protocols: readonly string[]) => Promise<Socket>): Promise<Response>;
 }
 
-/** Milliseconds for which `fetch` is not tried with a valid server that BoringSSL has refused. */
-const AVOID_TIME = 600_000;
+/** Milliseconds that a request must have waited in vain before its route counts as silent. */
+const MIN_UNANSWERED = 1000;
 
 export class Route {
   readonly #origin: string;
@@ -42,26 +39,31 @@ export class Route {
   readonly #options: RouteOptions;
   readonly #sockets: SocketEngine;
   readonly #http2: Http2Engine | undefined;
-  /** It takes less CPU time than the sockets, but has a CONNECT client of its own, and only Bun has it. */
-  readonly #fetch: FetchEngine | undefined;
-  /** By performance.now(). */
-  #avoidsFetchUntil = 0;
-  /** Until one has had a response: a socket is already open, or must show the whole chain. */
-  #needsSocket: boolean;
+  readonly #clock: Clock;
+  #responses = 0;
+  #isSilent = false;
 
   constructor(destination: Destination, options: RouteOptions) {
-    const { url, proxy, unix } = destination;
+    const { url, unix } = destination;
     this.#origin = url.origin;
     this.#destination = destination;
     this.#options = options;
+    this.#clock = options.clock ?? realClock;
     this.#sockets = new SocketEngine(destination, options.keepAlive ?? true);
     if (url.protocol === "https:" && !unix)
-      this.#http2 = options.http2?.(destination, (socket) => {
-        this.#sockets.adopt(socket);
-        this.#needsSocket = true;
-      });
-    if (isBun && !proxy && !options.send) this.#fetch = new FetchEngine(destination, options);
-    this.#needsSocket = options.checksExtraCertificates === true && url.protocol === "https:";
+      this.#http2 = options.http2?.(
+        destination,
+        (socket) => this.#sockets.adopt(socket),
+        this.#clock,
+      );
+  }
+
+  /**
+   * Whether a caller has given up on a request, and no other was answered while it waited. Pings
+   * take too long for a caller that renews a lease, and HTTP/1.1 has none.
+   */
+  get isSilent(): boolean {
+    return this.#isSilent;
   }
 
   /** Requests share connections only if they have the same trust, identity and way to the server. */
@@ -84,32 +86,22 @@ export class Route {
     hop.signal?.throwIfAborted();
     if (this.#options.send)
       return await this.#options.send(hop, (alpn) => dial(this.#destination, hop.signal, alpn));
-    const inHttp2 = this.#http2 && (await this.#http2.send(hop));
-    if (inHttp2) return inHttp2;
-    const prefersFetch = !this.#needsSocket && performance.now() >= this.#avoidsFetchUntil;
-    if (!prefersFetch || !this.#fetch?.canSend(hop)) return await this.#sendOnSocket(hop);
+    const responses = this.#responses;
+    const sentAt = this.#clock.elapsed();
     try {
-      return await this.#fetch.send(hop);
-    } catch (error) {
-      if (!isRefusal(error)) throw error;
-      // The handshake failed, so no byte was sent. On a socket, the verifier sees the whole chain.
-      const response = await this.#sendOnSocket(hop);
-      // If our check refused, it only lacked the intermediates, which are known now.
-      const isOurs = (error as Error).message.startsWith("tls: ");
-      if (!isOurs) this.#avoidsFetchUntil = performance.now() + AVOID_TIME;
+      const inHttp2 = this.#http2 && (await this.#http2.send(hop));
+      const response = inHttp2 ?? (await this.#sockets.send(hop));
+      this.#responses++;
       return response;
+    } catch (error) {
+      const isUnanswered = hop.signal?.aborted && this.#clock.elapsed() - sentAt >= MIN_UNANSWERED;
+      if (isUnanswered && responses === this.#responses) this.#isSilent = true;
+      throw error;
     }
   }
 
   close(): void {
     this.#http2?.close();
-    this.#fetch?.close();
     this.#sockets.close();
-  }
-
-  async #sendOnSocket(hop: Hop): Promise<Response> {
-    const response = await this.#sockets.send(hop);
-    this.#needsSocket = false;
-    return response;
   }
 }

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, jest, spyOn, test } from "bun:test";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { setImmediate as turn } from "node:timers/promises";
+import { BunSocket } from "./bun-socket.ts";
 import * as dialing from "./dial.ts";
 import { MAX_DIALING } from "./dial-queue.ts";
 import { type Hop, IDLE_TIMEOUT } from "./request.ts";
@@ -48,13 +49,14 @@ beforeEach(() => {
   peers = [];
   dialed = [];
   connected = undefined;
-  for (const name of ["dial", "dialProxy"] as const)
-    undo.use(spyOn(dialing, name)).mockImplementation(async () => {
-      dialed.push(name);
-      await connected;
-      peers.push(new Peer());
-      return peers.at(-1) as unknown as Socket;
-    });
+  const open = (name: string) => async (): Promise<never> => {
+    dialed.push(name);
+    await connected;
+    peers.push(new Peer());
+    return peers.at(-1) as never;
+  };
+  undo.use(spyOn(BunSocket, "dial")).mockImplementation(open("dial"));
+  undo.use(spyOn(dialing, "dialProxy")).mockImplementation(open("dialProxy"));
 });
 afterEach(() => {
   engine.close();

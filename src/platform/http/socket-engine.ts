@@ -1,10 +1,17 @@
-// Sends one request in HTTP/1.1, on a socket that dial.ts has opened. It works on every runtime.
+// Sends one request in HTTP/1.1, on a connection of its pool.
 import type { Socket } from "node:net";
+import { isBun } from "../runtime/name.ts";
+import { BunSocket } from "./bun-socket.ts";
 import { type Destination, dial, dialProxy, isForwarded, proxyFields } from "./dial.ts";
 import { DialQueue } from "./dial-queue.ts";
 import { type Field, fieldOf, type Hop, IDLE_TIMEOUT } from "./request.ts";
 import { formatHead } from "./request-writer.ts";
-import { keepsAlive, type ResponseHead, ResponseReader } from "./response-reader.ts";
+import {
+  keepsAlive,
+  type ResponseHead,
+  type ResponseReader,
+  StreamReader,
+} from "./response-reader.ts";
 
 const MAX_IDLE = 256;
 
@@ -25,7 +32,7 @@ export function responseOf(
   return Object.defineProperty(response, "status", { value: status });
 }
 
-function writeRequest(socket: Socket, hop: Hop, keepAlive: boolean): void {
+function writeRequest(socket: Socket | BunSocket, hop: Hop, keepAlive: boolean): void {
   const { method, url, body, target = url.pathname + url.search } = hop;
   const fields: Field[] = [
     ["host", fieldOf(hop.fields, "host") ?? url.host],
@@ -41,13 +48,13 @@ function writeRequest(socket: Socket, hop: Hop, keepAlive: boolean): void {
 
 /** Carries one request at a time. */
 export class Connection {
-  readonly socket: Socket;
+  readonly socket: Socket | BunSocket;
   readonly reader: ResponseReader;
   #isUsed = false;
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket | BunSocket) {
     this.socket = socket;
-    this.reader = new ResponseReader(socket);
+    this.reader = socket instanceof BunSocket ? socket.reader : new StreamReader(socket);
   }
 
   /** @param onIdle takes the connection after the response. Without it, the connection is closed. */
@@ -77,10 +84,9 @@ export class Connection {
       if (length === "chunked" || length > reader.buffered)
         return responseOf(head, streamOf(reader.body(length), signal, keepsAlive(head), finish));
       // A body that has arrived frees the connection even if it is never read.
-      const parts: Buffer[] = [];
-      for await (const part of reader.body(length)) parts.push(part);
+      const body = length > 0 ? (reader.take(length) as Buffer<ArrayBuffer>) : null;
       finish(keepsAlive(head));
-      return responseOf(head, length > 0 ? Buffer.concat(parts) : null);
+      return responseOf(head, body);
     } catch (error) {
       finish(false);
       throw error;
@@ -125,6 +131,13 @@ function streamOf(
   return new ReadableStream(source, { highWaterMark: 0 });
 }
 
+function openSocket(destination: Destination, signal: Hop["signal"]): Promise<Socket | BunSocket> {
+  const { url, proxy, unix } = destination;
+  if (isForwarded(destination)) return dialProxy(destination, signal);
+  const needsStream = !isBun || proxy || (unix && url.protocol === "https:");
+  return needsStream ? dial(destination, signal) : BunSocket.dial(destination, signal);
+}
+
 export class SocketEngine {
   readonly #destination: Destination;
   /** With the timer that closes each, and the most recently used last. */
@@ -159,9 +172,8 @@ export class SocketEngine {
   }
 
   async #open({ signal }: Hop): Promise<Connection> {
-    const open = isForwarded(this.#destination) ? dialProxy : dial;
     // One may have become idle while the request was in the queue.
-    return this.#takeIdle() ?? new Connection(await open(this.#destination, signal));
+    return this.#takeIdle() ?? new Connection(await openSocket(this.#destination, signal));
   }
 
   #takeIdle(): Connection | undefined {

@@ -5,13 +5,13 @@ import { bytesOfIp } from "../tls/x509/addresses.ts";
 import { hostOf, urlPort } from "../url-port.ts";
 import type { Field } from "./request.ts";
 import { encodeFields, formatHead } from "./request-writer.ts";
-import { ResponseReader } from "./response-reader.ts";
+import { type ResponseReader, StreamReader } from "./response-reader.ts";
 
 async function negotiate(
   socket: Socket,
   exchange: (reader: ResponseReader) => Promise<void>,
 ): Promise<void> {
-  const reader = new ResponseReader(socket);
+  const reader = new StreamReader(socket);
   await exchange(reader);
   // Nothing follows the reply, because in a tunnel the client speaks first.
   reader.release();

@@ -74,10 +74,10 @@ function calling(optionsFor: (server: Server) => HttpClientOptions = () => ({}))
 const overHttp2 = calling(() => ({ http2: http2Engine }));
 
 const ways: Readonly<Record<string, Call>> = {
-  fetch: calling(),
+  "Bun's sockets": calling(),
   "the HTTP/2 engine": overHttp2,
   "a proxy": calling(({ proxy }) => ({ proxy: () => ({ url: proxy }) })),
-  "the socket engine": calling(() => ({
+  "node:tls": calling(() => ({
     send: async (hop, connect) => new Connection(await connect(["http/1.1"])).send(hop),
   })),
   "a socket": ({ port }, { ca, host: serverName }) =>
@@ -135,7 +135,7 @@ describe.each(Object.entries(ways))("%s", (_, call) => {
   });
 });
 
-test.each(["fetch", "the HTTP/2 engine", "the socket engine", "a socket"])(
+test.each(["Bun's sockets", "the HTTP/2 engine", "node:tls", "a socket"])(
   "%s names the keyUsage that BoringSSL refuses, and the remedy",
   async (way) => {
     const chain = serverChain("a keyUsage without digitalSignature");
@@ -172,7 +172,7 @@ test("a server with an intermediate gets HTTP/2", async () => {
   expect(await overHttp2(server, chain)).toBe("2.0");
 });
 
-test.each(["fetch", "the HTTP/2 engine", "a proxy"])(
+test.each(["Bun's sockets", "the HTTP/2 engine", "a proxy"])(
   "%s does not reuse a connection that was not verified for a request that must be",
   async (way) => {
     const chain = serverChain("another CA");
@@ -183,7 +183,7 @@ test.each(["fetch", "the HTTP/2 engine", "a proxy"])(
   },
 );
 
-test.each(["fetch", "the HTTP/2 engine", "a proxy"])(
+test.each(["Bun's sockets", "the HTTP/2 engine", "a proxy"])(
   "%s leaves no connection open after close",
   async (way) => {
     const chain = serverChain("a plain leaf");

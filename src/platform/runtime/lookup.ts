@@ -53,7 +53,7 @@ const aliasesOf = (name: string): string[] =>
  * Whether this module resolves the host. True for an alias, and on Bun on Linux for all but IP
  * addresses and "localhost".
  */
-export const needsLookup = (host: string): boolean =>
+const needsLookup = (host: string): boolean =>
   !/^[\d.]*$|:/.test(host) &&
   ((isBun && process.platform === "linux" && host !== "localhost") || aliasesOf(host).length > 0);
 
@@ -176,7 +176,7 @@ async function firstToConnect(addresses: readonly string[], port: number): Promi
 const addressCache = new Map<string, Promise<string>>();
 
 /**
- * For `fetch` and `runtime.connect`, which have no option `lookup`: calls `use` with the address to
+ * For `runtime.connect`, which has no option `lookup`: calls `use` with the address to
  * connect to.
  */
 export function withResolvedAddress<T>(

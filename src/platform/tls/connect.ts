@@ -34,6 +34,11 @@ export interface TlsSettings {
 export const serverNameOf = ({ serverName }: TlsSettings, host: string): string =>
   (serverName || host).replace(/\.$/, "");
 
+export const closedInHandshake = (): Error =>
+  Object.assign(new Error("the connection was closed during the TLS handshake"), {
+    code: "ECONNRESET",
+  });
+
 /**
  * Connects, and resolves once the server is verified, so the caller cannot write before that.
  * Rejects with a CertificateError, the socket's error, or the signal's reason.
@@ -60,10 +65,7 @@ export async function connectVerified(
   signal?.addEventListener("abort", abort);
   // This listener stays, so that an error before the caller has added its own is not uncaught.
   socket.on("error", (error: Error) => reject(explainHandshakeError(error)));
-  socket.once("close", () => {
-    const error = new Error("the connection was closed during the TLS handshake");
-    reject(Object.assign(error, { code: "ECONNRESET" }));
-  });
+  socket.once("close", () => reject(closedInHandshake()));
   socket.once("secureConnect", resolve);
   try {
     await promise;

@@ -7,7 +7,6 @@ import { type Certificate, parseCertificate, type Validity } from "./x509/certif
 import { type Pool, poolOf, type VerifyOptions, verifyChain } from "./x509/chain.ts";
 import { CertificateError } from "./x509/error.ts";
 import { MIN_RSA_BITS } from "./x509/public-key.ts";
-import { latin1 } from "./x509/values.ts";
 
 export type { Validity };
 
@@ -86,13 +85,6 @@ function verify(
   }
 }
 
-/** The last verified chain of each server certificate that came with intermediates. */
-const serverChains = new LruCache<PresentedChain>(CACHE_SIZE);
-
-/** Adds the intermediates that a server certificate came with when it was last verified. */
-export const withKnownIntermediates = (leaf: Uint8Array): PresentedChain =>
-  serverChains.get(latin1(leaf)) ?? [leaf];
-
 /**
  * Verifies a server, and returns the period in which that verdict holds.
  * @param name the DNS name or IP address that the server must have
@@ -109,13 +101,11 @@ export function verifyServer(
     throw new CertificateError(
       "tls: unable to load root certificates: unable to parse bytes as PEM block",
     );
-  const validity = verify(
+  return verify(
     presented,
     { roots, usage: "serverAuth", name, now: Date.now() },
     "tls: failed to verify certificate",
   );
-  if (presented.length > 1) serverChains.set(latin1(presented[0]!), presented);
-  return validity;
 }
 
 /**

@@ -4,7 +4,11 @@ import { Buffer } from "../../platform/buffer.ts";
 import { HttpClient } from "../../platform/http/client.ts";
 import type { Field } from "../../platform/http/request.ts";
 import { canonicalName, encodeFields, formatHead } from "../../platform/http/request-writer.ts";
-import { type ResponseHead, ResponseReader } from "../../platform/http/response-reader.ts";
+import {
+  type ResponseHead,
+  type ResponseReader,
+  StreamReader,
+} from "../../platform/http/response-reader.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
 
@@ -59,7 +63,7 @@ export async function dialUpgrade(
 ): Promise<{ head: UpgradeResponseHead; channel: NodeChannel }> {
   const url = new URL(target.url);
   const socket = target.request ? target.request(headers) : await open(url, target);
-  const reader = new ResponseReader(socket);
+  const reader = new StreamReader(socket);
   const abort = () =>
     socket.destroy(
       target.signal?.reason instanceof Error ? target.signal.reason : new Error("aborted"),

@@ -8,13 +8,14 @@ import { type Hop, IDLE_TIMEOUT } from "../../platform/http/request.ts";
 import type { Http2Engine, Http2EngineFactory } from "../../platform/http/route.ts";
 import { StaleConnection } from "../../platform/http/socket-engine.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
-import { realClock, wait } from "../../platform/time/clock.ts";
+import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import { keyPairError } from "../../platform/tls/key-pair.ts";
 import { hostOf, urlPort } from "../../platform/url-port.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
 import { type DialOptions, type Http2Client, LacksHttp2, dial as startHttp2 } from "./client.ts";
 import { StreamError, sendOnStream } from "./http2-request.ts";
+import type { Keepalive } from "./session.ts";
 
 const MiB = 1024 * 1024;
 /** The stream's window and the limit on headers are those of Go's client. */
@@ -23,6 +24,9 @@ const limits: ConnectionOptions = {
   connectionWindow: 64 * MiB,
   maxHeaderListSize: 10 * MiB,
 };
+
+/** As in client-go. The check's period adds up to 15 s, so a silent connection ends in 45 to 60 s. */
+const keepalive: Keepalive = { interval: 30_000, timeout: 15_000, withoutStreams: true };
 
 /** How often a request is sent again that the server has refused or left out of its GOAWAY. */
 export const MAX_UNPROCESSED_RETRIES = 6;
@@ -43,13 +47,15 @@ interface Attempt {
 class Engine implements Http2Engine {
   readonly #destination: Destination;
   readonly #onHttp1: (socket: Socket) => void;
+  readonly #clock: Clock;
   readonly #connections = new Set<Pooled>();
   #attempt: Attempt | undefined;
   #lacksHttp2 = false;
   #isClosed = false;
 
-  constructor(destination: Destination, onHttp1: (socket: Socket) => void) {
+  constructor(destination: Destination, onHttp1: (socket: Socket) => void, clock: Clock) {
     this.#onHttp1 = onHttp1;
+    this.#clock = clock;
     this.#destination = destination;
   }
 
@@ -114,6 +120,8 @@ class Engine implements Http2Engine {
       ...limits,
       signal,
       connectTimeout: DIAL_TIMEOUT,
+      keepalive,
+      clock: this.#clock,
       goingAway: () => queueMicrotask(() => pooled && this.#closeIfIdle(pooled)),
       streamEnded: (open) => open === 0 && pooled && this.#onIdle(pooled),
     });
@@ -170,7 +178,7 @@ class Engine implements Http2Engine {
   }
 }
 
-/** Gives a failed attempt the code that it has in the other engines. */
+/** Gives a failed attempt the code that it has in HTTP/1.1. */
 function withSocketCode(cause: Error): Error {
   const isTimeout = cause.name === "ConnectTimeout";
   if (!isTimeout && (errorCode(cause) || !cause.message.includes("closed"))) return cause;
@@ -180,5 +188,5 @@ function withSocketCode(cause: Error): Error {
 }
 
 /** For the option `http2` of an HttpClient. */
-export const http2Engine: Http2EngineFactory = (destination, onHttp1) =>
-  new Engine(destination, onHttp1);
+export const http2Engine: Http2EngineFactory = (destination, onHttp1, clock) =>
+  new Engine(destination, onHttp1, clock);

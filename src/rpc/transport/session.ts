@@ -1,4 +1,5 @@
 // Binds a connection to a socket. The output of one event loop turn is sent in a single write.
+import { SilentConnection } from "../../platform/http/silence.ts";
 import type { Socket } from "../../platform/runtime/model/sockets.ts";
 import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
@@ -164,6 +165,7 @@ export class Session<P extends Protocol = Protocol> {
             new Http2Error(
               ErrorCode.CONNECT_ERROR,
               "keepalive ping failed to receive ACK within timeout",
+              { cause: new SilentConnection() },
             ),
           );
           this.terminate();

@@ -1,10 +1,8 @@
-// `client.js FILE [PORT]` does the jobs in FILE, and prints their results. With PORT, it first uses
-// up its share of Bun's `fetch` on a server that never responds.
+// `client.js FILE` does the jobs in FILE, and prints their results.
 import { readFileSync } from "node:fs";
 import { DEFAULT_VERSION } from "../../../src/api/version.ts";
 import { httpGet } from "../../../src/kubelet/probes/http-get.ts";
 import { HttpClient } from "../../../src/platform/http/client.ts";
-import { FETCH_BUDGET } from "../../../src/platform/http/request.ts";
 import { addHostAliases } from "../../../src/platform/runtime/lookup.ts";
 import { http2Engine } from "../../../src/rpc/transport/http2-engine.ts";
 import { hostNames, type Job, type Results } from "./cases.ts";
@@ -54,14 +52,9 @@ async function perform(job: Job): Promise<string[]> {
   return results;
 }
 
-const [file = "", silentPort] = process.argv.slice(2);
-const finished = new AbortController();
-const { signal } = finished;
-for (let i = 0; silentPort && i < FETCH_BUDGET; i++)
-  new HttpClient().fetch(`http://127.0.0.1:${silentPort}`, { signal }).catch(() => undefined);
+const [file = ""] = process.argv.slice(2);
 addHostAliases([{ ip: "127.0.0.1", hostnames: hostNames }]);
 const results: Results = {};
 for (const job of JSON.parse(readFileSync(file, "utf8")) as Job[])
   results[job.id] = await perform(job);
-finished.abort();
 console.log(JSON.stringify(results));

@@ -87,8 +87,8 @@ describe.skipIf(lacks("go", "node"))("outgoing HTTP", () => {
   let ofGo: Outcomes;
   afterAll(() => resources.dispose());
 
-  async function outcomesOf(command: string[], ...more: string[]): Promise<Outcomes> {
-    const output = await mustRun([...command, "jobs.json", ...more], {
+  async function outcomesOf(command: string[]): Promise<Outcomes> {
+    const output = await mustRun([...command, "jobs.json"], {
       cwd: home,
       timeout: 280_000,
     });
@@ -106,8 +106,8 @@ describe.skipIf(lacks("go", "node"))("outgoing HTTP", () => {
     ofGo = await outcomesOf(["go", "run", join(import.meta.dir, "client.go")]);
   });
 
-  async function expectAsGo(command: string[], ...more: string[]): Promise<void> {
-    const ours = await outcomesOf(command, ...more);
+  async function expectAsGo(command: string[]): Promise<void> {
+    const ours = await outcomesOf(command);
     const differences = Object.entries(ofGo)
       .filter(([id, go]) => !Bun.deepEquals(ours[id], go))
       .map(([id, go]) => ({ id, go, kubun: ours[id] }));
@@ -126,14 +126,7 @@ describe.skipIf(lacks("go", "node"))("outgoing HTTP", () => {
     });
   });
 
-  test("Bun's fetch does as Go", async () => {
-    await expectAsGo([process.execPath, "client.mjs"]);
-  });
-
-  test("the socket engine on Bun does as Go", async () => {
-    using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
-    await expectAsGo([process.execPath, "client.mjs"], `${silent.port}`);
-  });
+  test("the socket engine on Bun does as Go", () => expectAsGo([process.execPath, "client.mjs"]));
 
   test("the socket engine on Deno does as Go", () =>
     expectAsGo([deno(), "run", "--allow-all", "client.mjs"]));

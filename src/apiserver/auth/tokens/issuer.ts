@@ -159,7 +159,6 @@ export class IssuerClient {
   /** Sends a GET request, verifying TLS with the issuer's CA. Rejects if the status is not 2xx. */
   get(url: string, accessToken?: string): Promise<{ text: string; headers: Headers }> {
     return withDeadline(this.#clock, REQUEST_TIMEOUT, async (signal) => {
-      // Bun's fetch also reads file: and s3: URLs.
       if (!/^https?:/i.test(url))
         throw new Error(`unsupported protocol scheme in ${JSON.stringify(url)}`);
       const response = await externalFetch(url, {

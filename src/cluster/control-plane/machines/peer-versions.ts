@@ -1,6 +1,5 @@
 // The Kubernetes versions that the control plane machines of a cluster run now.
 
-import { startFetchThread } from "../../../platform/http/start-fetch.ts";
 import { logger } from "../../../platform/log.ts";
 import { canConnect } from "../../../platform/runtime/can-connect.ts";
 import { urlPort } from "../../../platform/url-port.ts";
@@ -60,7 +59,6 @@ export async function queryPeerVersions(
 }
 
 export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<PeerVersionReport> {
-  await startFetchThread();
   return queryPeerVersions(storedServers(dir.file(SERVERS_FILE)), {
     async version(server, timeout) {
       using api = adminApi(dir, cluster, [server], timeout);
