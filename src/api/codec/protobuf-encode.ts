@@ -1,8 +1,11 @@
 // Encodes objects in Kubernetes' protobuf format. As in upstream's generated code, non-pointer
 // fields are always written and maps are sorted.
 
+import { putUint32 } from "../../platform/big-endian.ts";
+import { isComposite } from "../equal.ts";
 import { type FieldSchema, type MessageSchema, messageSchema, type ScalarName } from "../schema.ts";
 import { integerOf, roundInt64 } from "./exact.ts";
+import { EncodedParts } from "./protobuf-parts.ts";
 import { cachedGoJson } from "./raw-json.ts";
 import { parseDuration, parseInstant } from "./time.ts";
 import { ReverseWriter, Wire } from "./wire.ts";
@@ -24,6 +27,8 @@ interface FieldPlan {
   write: Write;
   /** The value to write if the field is absent. */
   zero: unknown;
+  /** Whether the bytes of any value were kept. Most fields never have a large one. */
+  hasKeptParts: boolean;
 }
 
 interface Plan {
@@ -157,6 +162,7 @@ function planField(f: FieldSchema): FieldPlan {
     number: f.number,
     shape,
     isText: shape === "one" && f.type === "string",
+    hasKeptParts: false,
   } as const;
   if (f.message === undefined) {
     const { wire, write, zero } = scalarWrites[f.type!];
@@ -212,13 +218,45 @@ function writeFields(w: ReverseWriter, object: Json, { fields, indexByName, zero
     const f = fields[i]!;
     // Most fields are strings, for which an indirect call costs as much as the write.
     if (f.isText) w.stringField(f.number, value as string);
-    else if (f.shape === "list") writeList(w, value as unknown[], f);
-    else if (f.shape === "map") writeMap(w, value as Json, f);
-    else {
-      f.write(w, (f.shape === "inline" ? object : value) as never);
-      w.tag(f.number, f.wire);
-    }
+    else if (isComposite(value)) writePart(w, value, f, object);
+    else writeField(w, f.shape === "inline" ? object : value, f);
   }
+}
+
+function writeField(w: ReverseWriter, value: unknown, f: FieldPlan): void {
+  if (f.shape === "list") writeList(w, value as unknown[], f);
+  else if (f.shape === "map") writeMap(w, value as Json, f);
+  else {
+    f.write(w, value as never);
+    w.tag(f.number, f.wire);
+  }
+}
+
+/** Smaller parts are cheaper to encode than to keep. */
+const MIN_PART_BYTES = 1024;
+const parts = new EncodedParts(8 * 2 ** 20);
+/** A running total of the written bytes that `parts` holds. */
+let bytesInParts = 0;
+
+/** Like `writeField`, but keeps and reuses the bytes of large immutable values. */
+function writePart(w: ReverseWriter, value: object, f: FieldPlan, holder: Json): void {
+  const known = f.hasKeptParts ? parts.find(value, f) : undefined;
+  if (known) {
+    w.raw(known);
+    bytesInParts += known.length;
+    return;
+  }
+  const before = w.length;
+  const inPartsBefore = bytesInParts;
+  writeField(w, value, f);
+  const size = w.length - before;
+  // A pod's spec is unique, but consists mostly of shared parts, which its copy would push out.
+  if (size < MIN_PART_BYTES || bytesInParts - inPartsBefore > size / 2) return;
+  // Arrays are not frozen themselves.
+  if (!Object.isFrozen(Array.isArray(value) ? holder : value)) return;
+  parts.keep(value, f, w.copyOfLast(size));
+  f.hasKeptParts = true;
+  bytesInParts = inPartsBefore + size;
 }
 
 function writeList(w: ReverseWriter, list: unknown[], f: FieldPlan): void {
@@ -349,10 +387,8 @@ export function encodeWatchEvent(type: string, object: Uint8Array): Uint8Array<A
     w.tag(1, Wire.Bytes);
   });
   w.stringField(1, type);
-  const body = w.finish();
-  const out = new Uint8Array(4 + body.length);
-  new DataView(out.buffer).setUint32(0, body.length);
-  out.set(body, 4);
+  const out = w.finish(new Uint8Array(4));
+  putUint32(out, 0, out.length - 4);
   return out;
 }
 
@@ -376,6 +412,6 @@ export function watchFrameAround(
     }
     w.stringField(1, eventType);
   }, new Uint8Array(4));
-  new DataView(head.buffer).setUint32(0, head.length - 4 + rest);
+  putUint32(head, 0, head.length - 4 + rest);
   return [head, tail];
 }

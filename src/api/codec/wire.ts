@@ -15,7 +15,14 @@ let spare: Buffer | undefined;
 /** Larger buffers are not reused. */
 const MAX_SPARE_BYTES = 1 << 20;
 /** Up to this length, a copy loop is faster than a native call. */
-const SHORT_STRING_LENGTH = 64;
+const SHORT_STRING_LENGTH = 32;
+
+const latin1Write = Buffer.prototype.latin1Write as (
+  this: Buffer,
+  text: string,
+  offset: number,
+  length: number,
+) => number;
 
 /**
  * Writes backwards into a buffer that grows at its front. The writer must not be used after
@@ -38,12 +45,14 @@ export class ReverseWriter {
 
   /** Returns a new array that holds `prefix` followed by the written bytes. */
   finish(prefix?: Uint8Array): Uint8Array<ArrayBuffer> {
-    const before = prefix?.length ?? 0;
-    const out = new Uint8Array(before + this.length);
-    if (prefix) out.set(prefix);
-    out.set(this.#buffer.subarray(this.#offset), before);
+    if (prefix) this.raw(prefix);
     if (this.#buffer.length <= MAX_SPARE_BYTES) spare = this.#buffer;
-    return out;
+    return this.copyOfLast(this.length);
+  }
+
+  /** Copies the `size` bytes that were written last. */
+  copyOfLast(size: number): Uint8Array<ArrayBuffer> {
+    return copyBytes(this.#buffer, this.#offset, this.#offset + size);
   }
 
   /** Reserves space and returns its offset. May replace the buffer. */
@@ -126,7 +135,9 @@ export class ReverseWriter {
     }
     const size = Buffer.byteLength(value);
     const offset = this.#reserve(size);
-    this.#buffer.write(value, offset, size, "utf8");
+    // This is twice as fast for ASCII, because it has no arguments to sort out.
+    if (size === length) latin1Write.call(this.#buffer, value, offset, size);
+    else this.#buffer.write(value, offset, size, "utf8");
     this.varint(size);
   }
 

@@ -494,13 +494,17 @@ export class EventEncoder {
 
   /** The frame of a large object, around the bytes that its entry has cached. */
   #partsIfLarge(item: WatchItem): Uint8Array[] | undefined {
-    const { encoder, negotiated } = this.#form;
+    const { negotiated } = this.#form;
     if (!("entry" in item) || negotiated.as || negotiated.format === "yaml") return undefined;
     const bytes = itemOf(this.#info, item.entry, this.#form);
-    if (bytes.length <= PIECE_BYTES) return undefined;
+    return bytes.length <= PIECE_BYTES ? undefined : this.#partsAround(item.type, bytes);
+  }
+
+  #partsAround(type: string, bytes: Uint8Array): Uint8Array[] {
+    const { encoder } = this.#form;
     return (
-      encoder.itemEvent?.(item.type, this.#info, bytes) ??
-      encoder.event(item.type, encoder.wrapItem(this.#info, bytes))
+      encoder.itemEvent?.(type, this.#info, bytes) ??
+      encoder.event(type, encoder.wrapItem(this.#info, bytes))
     );
   }
 
@@ -516,7 +520,11 @@ export class EventEncoder {
     const cached = this.#cachedFrame(item);
     if (cached) return cached;
     const { encoder, negotiated: n } = this.#form;
-    const bytes = joined(encoder.event(item.type, this.#bytes(item)));
+    const bytes = joined(
+      "entry" in item && !n.as
+        ? this.#partsAround(item.type, itemOf(this.#info, item.entry, this.#form))
+        : encoder.event(item.type, this.#bytes(item)),
+    );
     if (!("entry" in item) || isTable(n)) return bytes;
     if (frameCache.size >= MAX_CACHED_FRAMES || cachedBytes >= MAX_CACHED_BYTES) dropCachedFrames();
     const { type, entry } = item;
@@ -553,7 +561,6 @@ export class EventEncoder {
     if (item.type === "ERROR") return encoder.object(item.status);
     if (item.type === "BOOKMARK")
       return encoder.object(this.#bookmark(item.resourceVersion, item.initialEventsEnd));
-    if (!n.as) return encoder.wrapItem(this.#info, itemOf(this.#info, item.entry, this.#form));
     if (isPartial(n)) return encoder.object(toPartialMetadata(this.#form, item.entry.object));
     const first = this.#first;
     this.#first = false;
