@@ -112,8 +112,8 @@ export function findDefaults(kinds: readonly Kind[]): Map<string, Default> {
       const sets = new Map<FieldSchema, Set<string>>();
       for (const field of place.message.jsonFields) {
         const key = keyOf(place.message, field);
-        if (!seen.has(key)) seen.set(key, new Set());
-        sets.set(field, seen.get(key)!);
+        const set = seen.getOrInsertComputed(key, () => new Set());
+        sets.set(field, set);
       }
       for (const outcomes of probesOf(kind, place))
         for (const [field, outcome] of outcomes) sets.get(field)!.add(outcome);

@@ -74,9 +74,7 @@ async function load(): Promise<ReadonlyMap<string, CachedFile>> {
 }
 
 function compress({ compressed, bytes }: CachedFile, encoding: string): Promise<Uint8Array> {
-  const found = compressed.get(encoding) ?? encodings[encoding]!(bytes);
-  compressed.set(encoding, found);
-  return found;
+  return compressed.getOrInsertComputed(encoding, () => encodings[encoding]!(bytes));
 }
 
 const text = (status: number, body: string): PageResponse => ({

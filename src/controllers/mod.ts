@@ -212,15 +212,14 @@ export class ControllerManager implements Component {
   }
 
   #recorder(component: string): EventSink {
-    let recorder = this.#recorders.get(component);
-    if (!recorder) {
-      recorder = new EventRecorder(this.#limited(this.#options.transport), {
-        component,
-        clock: this.#clock,
-        log: this.#log,
-      });
-      this.#recorders.set(component, recorder);
-    }
-    return recorder;
+    return this.#recorders.getOrInsertComputed(
+      component,
+      () =>
+        new EventRecorder(this.#limited(this.#options.transport), {
+          component,
+          clock: this.#clock,
+          log: this.#log,
+        }),
+    );
   }
 }

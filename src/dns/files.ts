@@ -19,13 +19,11 @@ export interface Files {
   readGlob(pattern: string): ReadonlyMap<string, string>;
 }
 
-const globToRegExp = (glob: string) =>
-  new RegExp(
-    `^${glob
-      .replace(/[.+^${}()|\\]/g, "\\$&")
-      .replaceAll("*", "[^/]*")
-      .replaceAll("?", "[^/]")}$`,
-  );
+const wildcards: Readonly<Record<string, string>> = { "*": "[^/]*", "?": "[^/]" };
+
+/** A class such as [a-z] means the same in both. */
+const globToRegExp = (glob: string): RegExp =>
+  new RegExp(`^${glob.replace(/[^\w[\]-]/gu, (c) => wildcards[c] ?? RegExp.escape(c))}$`);
 
 /** Keeps one reloading reader per path. */
 function reloadingReaders(
@@ -33,16 +31,11 @@ function reloadingReaders(
 ): Pick<Files, "text" | "servers"> {
   const texts = new Map<string, (now: number) => string>();
   const lists = new Map<string, (now: number) => readonly UpstreamAddress[]>();
-  const textOf = (path: string) => {
-    const found = texts.get(path) ?? text(path);
-    texts.set(path, found);
-    return found;
-  };
+  const textOf = (path: string) => texts.getOrInsertComputed(path, text);
   return {
     text: (path) => textOf(path)(Date.now()),
     servers(path, now) {
-      const list = lists.get(path) ?? reloadingResolvConf(textOf(path));
-      lists.set(path, list);
+      const list = lists.getOrInsertComputed(path, () => reloadingResolvConf(textOf(path)));
       return list(now);
     },
   };

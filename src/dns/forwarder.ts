@@ -119,12 +119,9 @@ export class Forwarder {
 
   /** Joins an identical query in flight, or starts one. */
   #singleFlight(key: string, name: string, question: Question): Promise<CacheEntry | undefined> {
-    let pending = this.#inFlight.get(key);
-    if (!pending) {
-      pending = this.#queryUpstreams(key, name, question).finally(() => this.#inFlight.delete(key));
-      this.#inFlight.set(key, pending);
-    }
-    return pending;
+    return this.#inFlight.getOrInsertComputed(key, () =>
+      this.#queryUpstreams(key, name, question).finally(() => this.#inFlight.delete(key)),
+    );
   }
 
   /**

@@ -21,8 +21,8 @@ export function parseHosts(text: string): Names {
     const address = bytesOf(unmapIPv4(parsed));
     const key = reverseKey(address);
     for (const name of names.map((n) => n.replace(/\.$/, ""))) {
-      found.addresses.set(name, [...(found.addresses.get(name) ?? []), address]);
-      if (!name.startsWith("*.")) found.names.set(key, [...(found.names.get(key) ?? []), name]);
+      found.addresses.getOrInsert(name, []).push(address);
+      if (!name.startsWith("*.")) found.names.getOrInsert(key, []).push(name);
     }
   }
   return found;

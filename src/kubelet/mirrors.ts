@@ -101,8 +101,7 @@ export class MirrorPodReconciler {
       return;
     }
     if (!this.#synced) return;
-    const backoff = this.#backoffs.get(name) ?? new Backoff(retries);
-    this.#backoffs.set(name, backoff);
+    const backoff = this.#backoffs.getOrInsertComputed(name, () => new Backoff(retries));
     this.#timers.get(name)?.cancel();
     this.#timers.set(
       name,

@@ -193,8 +193,9 @@ export class Manifests {
     );
     if (!image) return undefined;
     const key = `${repository}@${image.id}`;
-    const digest = this.#exports.get(key) ?? this.#export(repository, image.name);
-    this.#exports.set(key, digest);
+    const digest = this.#exports.getOrInsertComputed(key, () =>
+      this.#export(repository, image.name),
+    );
     return digest.catch((error: unknown) => {
       this.#exports.delete(key);
       throw error;

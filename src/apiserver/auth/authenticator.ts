@@ -38,12 +38,10 @@ const credentialIds = new WeakMap<Uint8Array, string>();
 
 /** Identifies a certificate in audit events, webhook requests and CSRs. */
 function credentialId(certificate: Uint8Array): string {
-  let id = credentialIds.get(certificate);
-  if (id === undefined) {
-    id = `X509SHA256=${createHash("sha256").update(certificate).digest("hex")}`;
-    credentialIds.set(certificate, id);
-  }
-  return id;
+  return credentialIds.getOrInsertComputed(
+    certificate,
+    () => `X509SHA256=${createHash("sha256").update(certificate).digest("hex")}`,
+  );
 }
 
 /**

@@ -24,9 +24,7 @@ interface Binding {
 const none: readonly Grant[] = [];
 
 function add(to: Map<string, Grant[]>, name: string, grant: Grant): void {
-  const list = to.get(name);
-  if (list) list.push(grant);
-  else to.set(name, [grant]);
+  to.getOrInsert(name, []).push(grant);
 }
 
 export class Grants {

@@ -161,7 +161,7 @@ export async function buildTransformers(
     ).flat();
     for (const resource of rule.resources) {
       const name = nameOf(parseGroupResource(resource));
-      lists.set(name, [...(lists.get(name) ?? []), ...transformers]);
+      lists.getOrInsert(name, []).push(...transformers);
     }
   }
   return new Map([...lists].map(([name, list]) => [name, new PrefixTransformers(list)]));

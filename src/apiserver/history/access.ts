@@ -34,8 +34,7 @@ function memoized<T>(
   compute: () => T,
 ): T {
   const key = `${group}/${resource}/${namespace}/${name}`;
-  if (!cache.has(key)) cache.set(key, compute());
-  return cache.get(key)!;
+  return cache.getOrInsertComputed(key, compute);
 }
 
 /**

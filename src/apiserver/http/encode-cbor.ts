@@ -13,12 +13,9 @@ const TAG_LENGTH = 3;
 const heads = new Map<string, Uint8Array>();
 
 function head(type: string): Uint8Array {
-  let bytes = heads.get(type);
-  if (!bytes) {
-    bytes = copyBytes(cborSerializer.encodeObject({ type, object: null }), 0, -1);
-    heads.set(type, bytes);
-  }
-  return bytes;
+  return heads.getOrInsertComputed(type, () =>
+    copyBytes(cborSerializer.encodeObject({ type, object: null }), 0, -1),
+  );
 }
 
 const ARRAY_TYPE = 0x80;

@@ -169,11 +169,7 @@ export class ApiMetrics {
 
   /** @param certificate the client certificate of a request in DER, which may be malformed */
   observeClientCertificate(certificate: Uint8Array): void {
-    let expiry = expiries.get(certificate);
-    if (expiry === undefined) {
-      expiry = expiryOf(certificate);
-      expiries.set(certificate, expiry);
-    }
+    const expiry = expiries.getOrInsertComputed(certificate, expiryOf);
     if (!Number.isNaN(expiry)) this.#certificates.observe((expiry - Date.now()) / 1000);
   }
 

@@ -29,8 +29,7 @@ export function parseExtraHeaders(
     for (let i = 0; i < fields.length; i += 2) {
       if (!fields[i]!.startsWith(prefix)) continue;
       const key = unescaped(fields[i]!.slice(prefix.length));
-      if (!extra.has(key)) extra.set(key, []);
-      extra.get(key)!.push(textOf(fields[i + 1]!));
+      extra.getOrInsert(key, []).push(textOf(fields[i + 1]!));
     }
   return extra.size > 0 ? Object.fromEntries(extra) : undefined;
 }

@@ -37,8 +37,7 @@ export class FanOut {
    * @param sink must have a `connection`
    */
   send(watcher: Watcher, events: EventEncoder, sink: Sink): Promise<void> {
-    const senders = this.#byConnection.get(sink.connection!) ?? [];
-    this.#byConnection.set(sink.connection!, senders);
+    const senders = this.#byConnection.getOrInsert(sink.connection!, []);
     const schedule = (): void => {
       if (senders.push(sender) === 1) this.#ready.push(senders);
       if (!this.#isRunning) void this.#run();

@@ -117,8 +117,7 @@ export class NodeTunnels {
 
   /** Adds an upgraded connection from an authenticated node to that node's pool. */
   accept(node: string, channel: ByteChannel): void {
-    if (!this.#pools.has(node)) this.#pools.set(node, new NodePool());
-    this.#pools.get(node)!.add(channel);
+    this.#pools.getOrInsertComputed(node, () => new NodePool()).add(channel);
   }
 
   /**

@@ -42,9 +42,7 @@ export class TaskThread {
    */
   run(user: string, message: () => unknown): Promise<unknown> {
     const job: Job = { message, result: Promise.withResolvers() };
-    const queue = this.#queues.get(user);
-    if (queue) queue.push(job);
-    else this.#queues.set(user, [job]);
+    this.#queues.getOrInsert(user, []).push(job);
     if (!this.#running) this.#next();
     return job.result.promise;
   }

@@ -29,12 +29,10 @@ function requestFor(method: string): Request {
   // instead.
   if (method === "HEAD") return requestFor("GET");
   const routed = routedMethods.has(method) ? method : "OPTIONS";
-  let request = requestsByMethod.get(routed);
-  if (!request) {
-    request = new Request("http://localhost/", { method: routed });
-    requestsByMethod.set(routed, request);
-  }
-  return request;
+  return requestsByMethod.getOrInsertComputed(
+    routed,
+    () => new Request("http://localhost/", { method: routed }),
+  );
 }
 
 /** A Hono app that routes by {@link routePath}, and answers errors with a Status. */

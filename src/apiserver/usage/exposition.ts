@@ -25,8 +25,7 @@ export function parseResourceMetrics(text: string, now: number): MetricsBatch {
     const key = family.startsWith("node_")
       ? ""
       : `${labels.namespace}/${labels.pod}/${labels.container}`;
-    const point = found.get(key) ?? {};
-    found.set(key, point);
+    const point = found.getOrInsert(key, {});
     point[field] = field === "start" ? Number(value) * 1000 : Number(value);
     // The CPU sample's timestamp determines the rate. Memory may have been sampled later.
     if (field === "cpu") point.time = time === undefined ? now : Number(time);

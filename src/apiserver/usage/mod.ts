@@ -68,8 +68,7 @@ function kubeletMetricsReader(
         fields: { node: name },
         quietPeriod: SCRAPE_TIMEOUT,
       };
-      const failures = failing.get(name) ?? new FailureLog(options);
-      failing.set(name, failures);
+      const failures = failing.getOrInsertComputed(name, () => new FailureLog(options));
       failures.failed("Failed to scrape node", error);
       return undefined;
     }

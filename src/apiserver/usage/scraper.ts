@@ -47,12 +47,9 @@ export class Scraper {
 
   /** A node's samples, or undefined if it does not respond. */
   historyOf(node: string): Promise<ScrapeHistory | undefined> {
-    let running = this.#running.get(node);
-    if (!running) {
-      running = this.#refresh(node).finally(() => this.#running.delete(node));
-      this.#running.set(node, running);
-    }
-    return running;
+    return this.#running.getOrInsertComputed(node, () =>
+      this.#refresh(node).finally(() => this.#running.delete(node)),
+    );
   }
 
   async #refresh(name: string): Promise<ScrapeHistory | undefined> {

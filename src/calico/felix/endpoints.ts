@@ -173,11 +173,13 @@ export class Endpoints {
   #inheritedLabels({ metadata, spec }: coreV1.Pod) {
     const namespace = metadata.namespace!;
     const account = spec.serviceAccountName || "default";
-    const labels = this.#namespaces.get(namespace) ?? namespaceLabels(namespace);
-    this.#namespaces.set(namespace, labels);
+    const labels = this.#namespaces.getOrInsertComputed(namespace, () =>
+      namespaceLabels(namespace),
+    );
     const key = `${namespace}/${account}`;
-    const serviceAccountLabels = this.#accounts.get(key) ?? serviceAccountLabelsOf(account);
-    this.#accounts.set(key, serviceAccountLabels);
+    const serviceAccountLabels = this.#accounts.getOrInsertComputed(key, () =>
+      serviceAccountLabelsOf(account),
+    );
     return [labels, serviceAccountLabels];
   }
 }

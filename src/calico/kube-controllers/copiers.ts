@@ -113,8 +113,8 @@ const podEndpoints: Copier = ({ cluster, datastore, clock, queueing, queueAfter 
     for (const endpoint of endpoints.lister.byIndex(INDEX, key)) {
       // Other runtimes, such as Podman, also pass pod names to the plugin.
       if (!endpoint.spec.profiles?.includes(NAMESPACE_PROFILE_PREFIX + namespace)) continue;
-      if (!deadlines.has(endpoint)) deadlines.set(endpoint, clock.elapsed() + ORPHAN_GRACE);
-      const remaining = deadlines.get(endpoint)! - clock.elapsed();
+      const deadline = deadlines.getOrInsert(endpoint, clock.elapsed() + ORPHAN_GRACE);
+      const remaining = deadline - clock.elapsed();
       if (remaining > 0) return queueAfter(key, remaining);
       if (await resource(cluster.transport, pods, namespace).get(name).catch(ignoreNotFound))
         return;

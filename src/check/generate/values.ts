@@ -125,8 +125,7 @@ export class ChartValues {
     for (const read of this.scan.reads)
       for (const index of read.path.keys()) {
         const key = keyOfPath(read.path.slice(0, index + 1));
-        if (!this.#reads.has(key)) this.#reads.set(key, []);
-        this.#reads.get(key)!.push(read);
+        this.#reads.getOrInsert(key, []).push(read);
       }
   }
 
@@ -202,8 +201,7 @@ export class ChartValues {
 
   #samplesOf(path: Path): Samples {
     const key = keyOfPath(path);
-    if (!this.#samples.has(key)) this.#samples.set(key, this.#chooseSamples(path));
-    return this.#samples.get(key)!;
+    return this.#samples.getOrInsertComputed(key, () => this.#chooseSamples(path));
   }
 
   #chooseSamples(path: Path): Samples {

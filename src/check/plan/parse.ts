@@ -134,8 +134,9 @@ export function parseRendered(text: string, chart: string, parsed: ParsedDocumen
       document.text,
     );
     if (source) file = chart === "." ? source[1]! : `${chart}/${source[1]}`;
-    const objects = parsed.get(document.text) ?? manifestsIn(document, file, () => ({ file }));
-    parsed.set(document.text, objects);
+    const objects = parsed.getOrInsertComputed(document.text, () =>
+      manifestsIn(document, file, () => ({ file })),
+    );
     return objects.map(({ object, duplicateKeys }) => ({ object, file, duplicateKeys }));
   });
 }

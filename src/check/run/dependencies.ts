@@ -194,12 +194,13 @@ export class Dependencies {
       version: "1.0.0",
       dependencies,
     });
-    if (!this.#downloads.has(metadata)) this.#downloads.set(metadata, this.#downloadFor(metadata));
-    return this.#downloads.get(metadata)!.catch((error: unknown) => {
-      throw error instanceof InputError
-        ? failure(`Helm could not download: ${error.message}`)
-        : error;
-    });
+    return this.#downloads
+      .getOrInsertComputed(metadata, () => this.#downloadFor(metadata))
+      .catch((error: unknown) => {
+        throw error instanceof InputError
+          ? failure(`Helm could not download: ${error.message}`)
+          : error;
+      });
   }
 
   /** Unlike `helm pull --repo`, this uses the credentials and the aliases of `helm repo add`. */

@@ -154,9 +154,9 @@ export class Probes {
   }
 
   nextOf(chart: Chart): Chart {
-    if (!this.#nextVersions.has(chart))
-      this.#nextVersions.set(chart, withNextVersion(chart, this.#context.workspace));
-    return this.#nextVersions.get(chart)!;
+    return this.#nextVersions.getOrInsertComputed(chart, () =>
+      withNextVersion(chart, this.#context.workspace),
+    );
   }
 
   /** Installs a case, and upgrades it to the chart's next version. */

@@ -286,9 +286,7 @@ class KeepAlives {
       () => reject(new StoreError("timeout", "etcd did not respond to a keep-alive in time")),
       timeout,
     );
-    const waiting = this.#waiting.get(id);
-    if (waiting) waiting.push({ resolve, reject });
-    else this.#waiting.set(id, [{ resolve, reject }]);
+    this.#waiting.getOrInsert(id, []).push({ resolve, reject });
     requests.push({ ID: id });
     return promise.finally(() => clearTimeout(timer));
   }

@@ -93,8 +93,10 @@ export async function serveHealth(
     throw new TypeError(
       `operate: healthAddress must be like ":8080" or "127.0.0.1:8080": got ${JSON.stringify(address)}`,
     );
-  const server = servers.get(address) ?? new HealthServer(host || undefined, Number(port));
-  servers.set(address, server);
+  const server = servers.getOrInsertComputed(
+    address,
+    () => new HealthServer(host || undefined, Number(port)),
+  );
   const controllerMetrics = server.metrics.controller(operator.controller, operator.workers);
   server.operators.set(operator, controllerMetrics);
   const leave = (): void => {

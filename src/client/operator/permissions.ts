@@ -116,7 +116,7 @@ export function rulesByNamespace(
       rule = { apiGroups: [of.group], resources: [resource], verbs: [] };
       if (names) rule.resourceNames = [...names];
       rules.set(key, rule);
-      byNamespace.set(scope, [...(byNamespace.get(scope) ?? []), rule]);
+      byNamespace.getOrInsert(scope, []).push(rule);
     }
     rule.verbs = [...new Set([...rule.verbs, ...verbs])];
   }

@@ -85,8 +85,10 @@ export function serveWebhooks(
   installation: Installation,
   operator: Operator<KubeObject>,
 ): AsyncDisposable & { problem(): string | undefined } {
-  const server = servers.get(installation) ?? new WebhookServer(client, installation);
-  servers.set(installation, server);
+  const server = servers.getOrInsertComputed(
+    installation,
+    () => new WebhookServer(client, installation),
+  );
   const member = {
     problem: () => server.keeper.problem,
     async [Symbol.asyncDispose]() {

@@ -115,8 +115,10 @@ export class LocalhostRegistries {
 
   /** Forwards localhost:port to the registry for the duration of the pull. */
   async withForwardedPort<T>(port: number, pull: () => Promise<T>): Promise<T> {
-    const entry = this.#open.get(port) ?? { pulls: 0, close: forward(port, this.#route) };
-    this.#open.set(port, entry);
+    const entry = this.#open.getOrInsertComputed(port, () => ({
+      pulls: 0,
+      close: forward(port, this.#route),
+    }));
     entry.pulls++;
     let close: (() => void) | undefined;
     try {

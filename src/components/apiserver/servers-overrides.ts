@@ -48,8 +48,7 @@ export function openOverrides<C extends StoreClient>(
   for (const [name, servers] of overrides) {
     checkEndpoints(servers, "etcd-servers-overrides");
     const set = [...servers].sort().join();
-    const client = clients.get(set) ?? open(servers);
-    clients.set(set, client);
+    const client = clients.getOrInsertComputed(set, () => open(servers));
     byResource.set(name, client);
   }
   return byResource;

@@ -22,8 +22,7 @@ function byCertificate(check: (der: Uint8Array) => string | undefined): Refusal 
   const verdicts = new WeakMap<Uint8Array, string | undefined>();
   return (_fields, { certificate }) => {
     if (!certificate) return undefined;
-    if (!verdicts.has(certificate)) verdicts.set(certificate, check(certificate));
-    return verdicts.get(certificate);
+    return verdicts.getOrInsertComputed(certificate, () => check(certificate));
   };
 }
 

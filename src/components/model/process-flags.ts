@@ -53,7 +53,9 @@ const vmodule: Option<readonly (readonly [RegExp, number])[]> = {
       .map((pair) => {
         const [, glob, level] = /^([^=]+)=(\d+)$/.exec(pair) ?? [];
         if (!glob) throw new Error("must be PATTERN=N");
-        const source = glob.replace(/\W/g, (c) => (c === "*" ? ".*" : c === "?" ? "." : `\\${c}`));
+        const source = glob.replace(/\W/g, (c) =>
+          c === "*" ? ".*" : c === "?" ? "." : RegExp.escape(c),
+        );
         return [new RegExp(`^${source}$`), Number(level)] as const;
       }),
   merge: (before, next) => [...before, ...next],
@@ -134,8 +136,9 @@ export async function applyMetricFlags(values: Values): Promise<void> {
   const allowedValues = new Map<string, Map<string, Set<string>>>();
   for (const [key, allowed] of Object.entries(await allowedLabelsOf(values))) {
     const [metric, label] = key.split(",") as [string, string];
-    const labels = allowedValues.get(metric) ?? new Map();
-    allowedValues.set(metric, labels.set(label, new Set(allowed.split(","))));
+    allowedValues
+      .getOrInsertComputed(metric, () => new Map())
+      .set(label, new Set(allowed.split(",")));
   }
   const disabled = new Set(values["disabled-metrics"]);
   if (disabled.size === 0 && allowedValues.size === 0) return;

@@ -255,7 +255,7 @@ class AttachDetachController implements Controller {
   async #attach(name: string, wanted: VolumeToAttach, nodeName: string): Promise<void> {
     const { volume, csi } = wanted;
     this.#holders.add(name, { volume: uniqueVolumeName(csi), node: nodeName });
-    this.#requested.set(nodeName, (this.#requested.get(nodeName) ?? new Set<string>()).add(name));
+    this.#requested.getOrInsertComputed(nodeName, () => new Set()).add(name);
     const source = { persistentVolumeName: volume.metadata.name! };
     const spec = { attacher: csi.driver, nodeName, source };
     try {

@@ -94,8 +94,7 @@ export class DesiredVolumes {
     const uid = pod.metadata.uid!;
     const volume = this.#boundVolume(pod, source);
     if (!volume?.spec.csi) return this.#resolved.get(uid)?.get(source.name);
-    const known = this.#resolved.get(uid) ?? new Map<string, core.PersistentVolume>();
-    this.#resolved.set(uid, known.set(source.name, volume));
+    this.#resolved.getOrInsertComputed(uid, () => new Map()).set(source.name, volume);
     return volume;
   }
 

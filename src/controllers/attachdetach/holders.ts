@@ -16,8 +16,7 @@ export class Holders {
 
   add(attachment: string, holding: Holding): void {
     this.#byAttachment.set(attachment, holding);
-    const names = this.#byVolume.get(holding.volume) ?? new Set();
-    this.#byVolume.set(holding.volume, names.add(attachment));
+    this.#byVolume.getOrInsertComputed(holding.volume, () => new Set()).add(attachment);
   }
 
   /** @returns the nodes that waited for the volume */
@@ -43,8 +42,7 @@ export class Holders {
     const others = names
       .map((name) => this.#byAttachment.get(name)!.node)
       .filter((holder) => holder !== node);
-    if (others.length > 0)
-      this.#waiting.set(volume, (this.#waiting.get(volume) ?? new Set<string>()).add(node));
+    if (others.length > 0) this.#waiting.getOrInsertComputed(volume, () => new Set()).add(node);
     return others;
   }
 }

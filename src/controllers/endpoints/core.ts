@@ -142,11 +142,7 @@ function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1
     if (ports.length === 0 && !((service.spec?.ports ?? []).length === 0 && isHeadless(service)))
       continue;
     const key = JSON.stringify(ports);
-    let subset = byPorts.get(key);
-    if (!subset) {
-      subset = ports.length > 0 ? { ports } : {};
-      byPorts.set(key, subset);
-    }
+    const subset = byPorts.getOrInsertComputed(key, () => (ports.length > 0 ? { ports } : {}));
     const hostname = hostnameOf(pod, service);
     const address: coreV1.EndpointAddress = {
       ip,

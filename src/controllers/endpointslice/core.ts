@@ -78,11 +78,7 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
     if (!node && !isPlaceholderPod(pod) && !service.spec?.publishNotReadyAddresses) continue;
     const ports = endpointPorts(service, pod);
     const key = portsKey(ports);
-    let group = groups.get(key);
-    if (!group) {
-      group = { ports, endpoints: new Map() };
-      groups.set(key, group);
-    }
+    const group = groups.getOrInsertComputed(key, () => ({ ports, endpoints: new Map() }));
     const endpoint = sliceEndpoint(pod, service, node, type);
     group.endpoints.set(endpointKey(endpoint), endpoint);
   }
@@ -91,7 +87,7 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
   for (const slice of input.slices) {
     if (slice.addressType !== type) continue;
     const key = portsKey(slice.ports ?? []);
-    existing.set(key, [...(existing.get(key) ?? []), slice]);
+    existing.getOrInsert(key, []).push(slice);
   }
   const plan = new SlicePlan(input, type);
   for (const [key, group] of groups) plan.assignEndpoints(group, existing.get(key) ?? []);

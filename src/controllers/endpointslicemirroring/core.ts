@@ -95,9 +95,7 @@ function desiredSlices(
         continue;
       }
       mirroredCount++;
-      const list = byType.get(ip.family) ?? [];
-      list.push(endpointOf(entry, formatAddress(ip)));
-      byType.set(ip.family, list);
+      byType.getOrInsert(ip.family, []).push(endpointOf(entry, formatAddress(ip)));
     }
     for (const [type, list] of byType) desired.push(newSlice(endpoints, type, list, ports));
   }

@@ -43,9 +43,9 @@ export class Refusals {
     if (!isForbidden(error) && !isReason(error, "Invalid")) return;
     const { namespace = "", generation } = owner.metadata;
     const since = this.#refusalOf(owner)?.since ?? this.#ctx.clock.elapsed();
-    const refusals = this.#waiting.get(namespace) ?? new Map<string, Refusal>();
-    refusals.set(keyOf(owner), { error, generation, since, retry });
-    this.#waiting.set(namespace, refusals);
+    this.#waiting
+      .getOrInsertComputed(namespace, () => new Map())
+      .set(keyOf(owner), { error, generation, since, retry });
     if (!this.#isWatching) this.#watchCauses();
   }
 

@@ -61,7 +61,7 @@ export class SelectorIndex {
     const terms = rarestTerms(namespace, selector, countOf) ?? [namespace ?? ""];
     this.#termsByKey.set(key, terms);
     for (const term of terms)
-      this.#byTerm.set(term, (this.#byTerm.get(term) ?? new Map()).set(key, selector));
+      this.#byTerm.getOrInsertComputed(term, () => new Map()).set(key, selector);
   }
 
   delete(key: string): void {

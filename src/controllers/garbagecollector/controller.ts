@@ -435,7 +435,7 @@ class GarbageCollector implements Controller {
       return items.find(({ metadata }) => metadata.uid === uid);
     } catch (error) {
       throw new UnknownKind(
-        `${apiVersion(collection)}/${collection.kind} is not served at the moment: ${error instanceof Error ? error.message : error}`,
+        `${apiVersion(collection)}/${collection.kind} is not served at the moment: ${errorMessage(error)}`,
       );
     }
   }

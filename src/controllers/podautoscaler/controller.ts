@@ -235,8 +235,7 @@ class PodAutoscaler implements Controller {
     );
 
     const current = scale.spec?.replicas ?? 0;
-    const history = this.#histories.get(key) ?? new ScaleHistory();
-    this.#histories.set(key, history);
+    const history = this.#histories.getOrInsertComputed(key, () => new ScaleHistory());
     history.recordInitialRecommendation(now, current);
     const { metrics, ...decision } = await this.#computeDesiredReplicas(
       autoscaler,

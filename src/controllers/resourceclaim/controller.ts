@@ -192,8 +192,7 @@ class ResourceClaimController implements Controller {
         throw new Error(`create ResourceClaim : ${errorMessage(error)}`);
       },
     );
-    const all = this.#created.get(uid) ?? new Map<string, string>();
-    this.#created.set(uid, all.set(name, created!.metadata.name!));
+    this.#created.getOrInsertComputed(uid, () => new Map()).set(name, created!.metadata.name!);
     return created!.metadata.name;
   }
 

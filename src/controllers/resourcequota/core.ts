@@ -25,12 +25,7 @@ function cachedUsage(evaluator: Evaluator, object: KubeObject, now: number): Qua
   // A terminating object's usage depends on the time.
   if (object.metadata.deletionTimestamp || evaluator.dependsOnOtherObjects)
     return evaluator.usage(object, now);
-  let usage = usageCache.get(object);
-  if (!usage) {
-    usage = evaluator.usage(object, now);
-    usageCache.set(object, usage);
-  }
-  return usage;
+  return usageCache.getOrInsertComputed(object, () => evaluator.usage(object, now));
 }
 
 /** The resources that a quota limits, each once. */

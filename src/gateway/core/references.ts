@@ -126,8 +126,7 @@ function parseCertificate({ data }: core.Secret): Certificate | string {
 export function resolveSecret(snapshot: Snapshot, key: string): Certificate | Problem {
   const secret = snapshot.secrets.get(key);
   if (!secret) return { reason: "InvalidCertificateRef", message: `Secret ${key} not found` };
-  const result = parsed.get(secret) ?? parseCertificate(secret);
-  parsed.set(secret, result);
+  const result = parsed.getOrInsertComputed(secret, () => parseCertificate(secret));
   return typeof result === "string"
     ? {
         reason: "InvalidCertificateRef",

@@ -52,9 +52,9 @@ const ids = new WeakMap<Origin, string>();
 
 /** Returns the opaque ID that identifies an endpoint in a session affinity cookie. */
 export function endpointIdOf(origin: Origin): string {
-  if (!ids.has(origin))
-    ids.set(origin, createHash("sha256").update(origin.address).digest("hex").slice(0, 32));
-  return ids.get(origin)!;
+  return ids.getOrInsertComputed(origin, () =>
+    createHash("sha256").update(origin.address).digest("hex").slice(0, 32),
+  );
 }
 
 /** The endpoints behind one Service port, with their connections. */
@@ -192,8 +192,7 @@ export class Balancer {
 
   #find(backend: Backend): Pool {
     if (backend.external) return this.#findExternal(backend, backend.external);
-    const pools = this.#services.get(backend.service) ?? new Map<string, Pool>();
-    this.#services.set(backend.service, pools);
+    const pools = this.#services.getOrInsertComputed(backend.service, () => new Map());
     let pool = pools.get(keyOf(backend));
     if (!pool) {
       pool = new Pool(backend, this.#openTcp);

@@ -54,8 +54,7 @@ export function verifyBasic(
   users: Users,
   authorization: string | undefined,
 ): Promise<boolean | "busy"> {
-  if (!verifiers.has(users)) verifiers.set(users, new Verifier(users));
   return verifiers
-    .get(users)!
+    .getOrInsertComputed(users, () => new Verifier(users))
     .verify(Buffer.from(/^basic +(\S+)$/i.exec(authorization ?? "")?.[1] ?? "", "base64"));
 }

@@ -69,8 +69,8 @@ export class Telemetry {
     const { source, status } = outcome;
     const { route, byStatus } = this.#labelsOf(source);
     const elapsed = performance.now() - outcome.startedAt;
-    if (!byStatus.has(status)) byStatus.set(status, `${route},code="${status}"`);
-    this.#requests.inc(1, byStatus.get(status));
+    const labels = byStatus.getOrInsertComputed(status, () => `${route},code="${status}"`);
+    this.#requests.inc(1, labels);
     this.#bytes.inc(bytes, route);
     this.#duration.observe(elapsed / 1000, route);
     if (!this.accessLog) return;
@@ -85,11 +85,9 @@ export class Telemetry {
   }
 
   #labelsOf(source = unmatched): Labels {
-    let labels = this.#labels.get(source);
-    if (!labels) {
-      labels = { route: labelText({ ...source }), byStatus: new Map() };
-      this.#labels.set(source, labels);
-    }
-    return labels;
+    return this.#labels.getOrInsertComputed(source, () => ({
+      route: labelText({ ...source }),
+      byStatus: new Map(),
+    }));
   }
 }

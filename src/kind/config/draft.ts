@@ -31,7 +31,7 @@ export class SpecDraft {
       fieldPath,
     ) as unknown[];
     Object.assign(this.values, { [key]: [this.values[key] ?? [], items].flat() });
-    this.sources.set(key, [...(this.sources.get(key) ?? []), fieldPath]);
+    this.sources.getOrInsert(key, []).push(fieldPath);
   }
 
   #parse(key: SettingKey, value: unknown, fieldPath: string): unknown {

@@ -342,6 +342,6 @@ function byDriver(
   const found = new Map<string, PreparedClaim[]>();
   for (const claim of claims)
     for (const [driver, state] of Object.entries(claim.DriverState))
-      if (!skips(state, operation)) found.set(driver, [...(found.get(driver) ?? []), claim]);
+      if (!skips(state, operation)) found.getOrInsert(driver, []).push(claim);
   return found;
 }

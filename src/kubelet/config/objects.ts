@@ -113,11 +113,9 @@ export class ObjectCache {
     selection: Selection,
   ): Promise<Lister<T>> {
     const key = keyOf(collection, selection);
-    let entry = this.#entries.get(key);
-    if (!entry) {
-      entry = this.#startWatch(collection, selection);
-      this.#entries.set(key, entry);
-    }
+    const entry = this.#entries.getOrInsertComputed(key, () =>
+      this.#startWatch(collection, selection),
+    );
     entry.users.add(pod.metadata.uid ?? "");
     if (!entry.informer.hasSynced) {
       const error = () =>

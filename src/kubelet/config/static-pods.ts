@@ -177,7 +177,7 @@ export class StaticPods {
       if (kept) valid.set(file, kept);
       for (const manifest of kept?.manifests ?? manifests) {
         const name = fullNameOf(manifest.pod);
-        byName.set(name, [...(byName.get(name) ?? []), { ...manifest, file }]);
+        byName.getOrInsert(name, []).push({ ...manifest, file });
       }
     }
     this.#valid = valid;

@@ -43,8 +43,7 @@ export class LineJoiner {
         lines.push(record);
         continue;
       }
-      const line = this.#pending.get(stream) ?? new UnfinishedLine();
-      this.#pending.set(stream, line);
+      const line = this.#pending.getOrInsertComputed(stream, () => new UnfinishedLine());
       line.append(record);
       if (!partial || line.length >= MAX_LINE) lines.push(this.#take(stream));
     }

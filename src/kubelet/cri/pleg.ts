@@ -193,11 +193,7 @@ export class Pleg {
       runtime.listContainers({}),
     ]);
     const pods = new Map<string, { sandboxes: pb.PodSandbox[]; containers: pb.Container[] }>();
-    const entryFor = (uid: string) => {
-      const pod = pods.get(uid) ?? { sandboxes: [], containers: [] };
-      pods.set(uid, pod);
-      return pod;
-    };
+    const entryFor = (uid: string) => pods.getOrInsert(uid, { sandboxes: [], containers: [] });
     for (const s of sandboxes.items) {
       const pod = podFromLabels(s.labels);
       if (pod) entryFor(pod.uid).sandboxes.push(s);

@@ -373,8 +373,8 @@ export class PodManager {
 
   /** Calls back when a pod's runtime state changes. Returns an unsubscribe function. */
   onRuntimeChange(uid: string, fn: () => void): () => void {
-    const set = this.#listeners.get(uid) ?? new Set();
-    this.#listeners.set(uid, set.add(fn));
+    const set = this.#listeners.getOrInsertComputed(uid, () => new Set());
+    set.add(fn);
     return () => {
       set.delete(fn);
       if (set.size === 0) this.#listeners.delete(uid);

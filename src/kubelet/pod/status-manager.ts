@@ -64,11 +64,9 @@ export class StatusManager {
   /** Queues a status without waiting. */
   set(pod: coreV1.Pod, status: coreV1.PodStatus, clearResizeEvaluation = false): void {
     const uid = pod.metadata.uid!;
-    let entry = this.#entries.get(uid);
-    if (!entry) {
-      entry = this.#entry(pod, isStaticPod(pod) ? this.#mirrors.get(uid) : pod);
-      this.#entries.set(uid, entry);
-    }
+    const entry = this.#entries.getOrInsertComputed(uid, () =>
+      this.#entry(pod, isStaticPod(pod) ? this.#mirrors.get(uid) : pod),
+    );
     entry.pendingStatus = this.#adapt?.(pod, status) ?? status;
     entry.clearResizeEvaluation ||= clearResizeEvaluation;
     if (entry.uid) entry.writing ??= this.#write(entry);

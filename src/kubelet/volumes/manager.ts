@@ -234,13 +234,11 @@ export class VolumeManager {
   }
 
   #operationsOf(uid: string): PodOperations {
-    const work = this.#operations.get(uid) ?? {
+    return this.#operations.getOrInsertComputed(uid, () => ({
       teardown: new AbortController(),
       calls: new Set(),
       desired: new Map(),
-    };
-    this.#operations.set(uid, work);
-    return work;
+    }));
   }
 
   /** Runs a plugin call unless the pod's volumes have been torn down meanwhile. */
@@ -256,7 +254,7 @@ export class VolumeManager {
     if (resolved.target.signal?.aborted) return;
     this.#exclusive.claim(resolved.target);
     const uid = pod.metadata.uid!;
-    this.#volumes.set(uid, (this.#volumes.get(uid) ?? new Map()).set(name, resolved));
+    this.#volumes.getOrInsertComputed(uid, () => new Map()).set(name, resolved);
     // The link to an inherited CSI device may not exist before its remount.
     if (resolved.block && !(resolved.isInherited && resolved.plugin.remount))
       await this.#devices.hold(uid, resolved.path);

@@ -82,7 +82,7 @@ export function routeChanges(
     if (!subnet) continue;
     const key = formatNetwork(subnet);
     if (!desiredKeys.has(key) && !isInside(subnet, networks)) continue;
-    bySubnet.set(key, [...(bySubnet.get(key) ?? []), { subnet, listed }]);
+    bySubnet.getOrInsert(key, []).push({ subnet, listed });
   }
   const changes: string[] = [];
   for (const { subnet, via, dev, onlink } of desired) {

@@ -102,10 +102,5 @@ const slicers = new WeakMap<Clock, TimeSlicer>();
 
 /** The components of a cluster have one clock, and so share one slice. */
 export function timeSlicerOf(clock: Clock): TimeSlicer {
-  let slicer = slicers.get(clock);
-  if (!slicer) {
-    slicer = new TimeSlicer(clock);
-    slicers.set(clock, slicer);
-  }
-  return slicer;
+  return slicers.getOrInsertComputed(clock, () => new TimeSlicer(clock));
 }

@@ -62,8 +62,7 @@ export class AbandonedHolders implements Disposable {
   }
 
   has(holder: string): boolean {
-    if (!this.#known.has(holder)) this.#known.set(holder, this.#lockIfGone(holder));
-    return this.#known.get(holder)!;
+    return this.#known.getOrInsertComputed(holder, () => this.#lockIfGone(holder));
   }
 
   #lockIfGone(holder: string): boolean {

@@ -62,7 +62,7 @@ export function elfDependencies(path: string): ElfDependencies {
     for (let i = 0; i + 16 <= entries.length; i += 16) {
       const tag = entries.readBigUInt64LE(i);
       if (tag === 0n) break;
-      values.set(tag, [...(values.get(tag) ?? []), entries.readBigUInt64LE(i + 8)]);
+      values.getOrInsert(tag, []).push(entries.readBigUInt64LE(i + 8));
     }
     const address = values.get(DT_STRTAB)?.[0] ?? 0n;
     const stringsSegment = segments.find(
@@ -154,8 +154,7 @@ export class LibraryResolver {
   }
 
   #read(path: string): ElfDependencies {
-    if (!this.#dependencies.has(path)) this.#dependencies.set(path, elfDependencies(path));
-    return this.#dependencies.get(path)!;
+    return this.#dependencies.getOrInsertComputed(path, () => elfDependencies(path));
   }
 
   #isLoadable(path: string): boolean {

@@ -193,12 +193,9 @@ export class ImageStore {
   }
 
   config(image: ImageRecord): ImageConfig {
-    let config = this.#configs.get(image.id);
-    if (config === undefined) {
-      config = parseStoredConfig(readFileSync(this.#blob(image.id)));
-      this.#configs.set(image.id, config);
-    }
-    return config;
+    return this.#configs.getOrInsertComputed(image.id, () =>
+      parseStoredConfig(readFileSync(this.#blob(image.id))),
+    );
   }
 
   /** A manifest or config; undefined if the store has no intact copy. */

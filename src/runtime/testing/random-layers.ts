@@ -161,8 +161,7 @@ export function listing(root: string, untimed: ReadonlySet<string>): Record<stri
       const s = lstatSync(real, { bigint: true, throwIfNoEntry: false });
       // overlayfs returns whiteouts from readdir in a non-merged directory.
       if (s === undefined) continue;
-      const first = inodes.get(s.ino) ?? path;
-      inodes.set(s.ino, first);
+      const first = inodes.getOrInsert(s.ino, path);
       const content = s.isFile()
         ? createHash("sha1").update(readFileSync(real)).digest("hex").slice(0, 8)
         : s.isSymbolicLink()

@@ -68,7 +68,7 @@ class WaitingPods {
   readonly #keys = new Map<string, Set<string>>();
 
   add(scope: string, key: string): void {
-    this.#keys.set(scope, (this.#keys.get(scope) ?? new Set<string>()).add(key));
+    this.#keys.getOrInsertComputed(scope, () => new Set()).add(key);
   }
 
   delete(scope: string, key: string): void {

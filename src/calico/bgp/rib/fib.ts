@@ -170,12 +170,7 @@ export class Fib {
   #targetId(target: Target | undefined): number {
     if (!target) return 0;
     const key = `${target.priority} ${target.gateways.map(gatewayKey).sort().join()}`;
-    let number = this.#targetIds.get(key);
-    if (number === undefined) {
-      number = this.#targets.push(target) - 1;
-      this.#targetIds.set(key, number);
-    }
-    return number;
+    return this.#targetIds.getOrInsertComputed(key, () => this.#targets.push(target) - 1);
   }
 
   #set(prefix: number, target: number): void {

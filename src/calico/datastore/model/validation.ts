@@ -181,7 +181,6 @@ export class Validator {
   }
 
   #schemaOf(kind: DatastoreKind): CompiledSchema {
-    if (!this.#compiled.has(kind)) this.#compiled.set(kind, this.#compile(kind.schema));
-    return this.#compiled.get(kind)!;
+    return this.#compiled.getOrInsertComputed(kind, () => this.#compile(kind.schema));
   }
 }

@@ -243,9 +243,7 @@ export class Graph {
         before?.selection !== selection || !sameEndpointChains(before.policy, policy);
       if (before)
         this.#releaseSelection(name, before.selection, affectsEndpoints ? undefined : selection);
-      const names = this.#bySelection.get(selection);
-      if (names) names.add(name);
-      else this.#bySelection.set(selection, new Set([name]));
+      this.#bySelection.getOrInsertComputed(selection, () => new Set()).add(name);
       if (affectsEndpoints)
         for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
     } else {
@@ -386,9 +384,7 @@ export class Graph {
     const byTier = new Map<string, Policy[]>();
     for (const policy of policies) {
       if (policy[direction] === undefined || policy.tier === profileTier.name) continue;
-      const others = byTier.get(policy.tier);
-      if (others) others.push(policy);
-      else byTier.set(policy.tier, [policy]);
+      byTier.getOrInsert(policy.tier, []).push(policy);
     }
     // As in Calico, a missing tier follows all others, and denies by default.
     const rank = ({ tier }: TierPolicies): number => (this.#tiers.has(tier.name) ? 0 : 1);

@@ -36,11 +36,7 @@ class Index<T> {
     return this.#sets.get(key) ?? new Set();
   }
   add(keys: readonly string[], value: T): void {
-    for (const key of keys) {
-      const set = this.#sets.get(key);
-      if (set) set.add(value);
-      else this.#sets.set(key, new Set([value]));
-    }
+    for (const key of keys) this.#sets.getOrInsertComputed(key, () => new Set()).add(value);
   }
   delete(keys: readonly string[], value: T): void {
     for (const key of keys) {

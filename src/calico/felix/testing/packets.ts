@@ -55,7 +55,7 @@ const effects: Record<string, Partial<Packet>> = {
   [acceptMark.set]: { hasAcceptMark: true },
   [acceptMark.clear]: { hasAcceptMark: false },
 };
-const names = Object.keys(readers).map((f) => f.replace(/[&()|]/g, "\\$&"));
+const names = Object.keys(readers).map((f) => RegExp.escape(f));
 const fieldPattern = new RegExp(`^(${names.join("|")})(?= )`);
 const VALUE = /^(@\S+|\{ [^}]* \}|"[^"]*"|[^ ]+)/;
 
@@ -131,8 +131,7 @@ export class PacketFilter {
   }
 
   #rule(packet: Packet, rule: string): Verdict {
-    const parsed = this.#parsed.get(rule) ?? parse(rule);
-    this.#parsed.set(rule, parsed);
+    const parsed = this.#parsed.getOrInsertComputed(rule, () => parse(rule));
     for (const { fields, map, not, value } of parsed.matches) {
       const keys = fields.map((f) => f(packet));
       // A packet without the field fails both a match and its negation.

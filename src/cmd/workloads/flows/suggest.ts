@@ -98,12 +98,11 @@ export function suggestPolicies(flows: readonly Flow[], namespace: string): Sugg
         );
       if (local.kind !== FlowEnd_Kind.POD || local.namespace !== namespace) continue;
       const key = JSON.stringify(stableLabels(local));
-      const workload = workloads.get(key) ?? {
+      const workload = workloads.getOrInsertComputed(key, () => ({
         name: local.workload,
         ingress: new Map(),
         egress: new Map(),
-      };
-      workloads.set(key, workload);
+      }));
       if (local.workload < workload.name) workload.name = local.workload;
       const peer = JSON.stringify(peerOf(remote, namespace));
       const known = workload[direction].get(peer) ?? new Map<string, Port>();

@@ -113,8 +113,7 @@ const keys = new Map<string, KeyObject>();
 
 function keyOf({ owner, keyType }: Draft): KeyObject {
   const name = `${owner} ${keyType}`;
-  if (!keys.has(name)) keys.set(name, keyMakers[keyType]().privateKey);
-  return keys.get(name)!;
+  return keys.getOrInsertComputed(name, () => keyMakers[keyType]().privateKey);
 }
 
 const rsaIds = { sha1: 5, sha256: 11, sha384: 12, sha512: 13 };

@@ -19,10 +19,7 @@ function nextLevel(level: Level, policies: readonly string[], allowsAny: boolean
 
 function applyMappings(level: Level, mappings: NonNullable<Certificate["policyMappings"]>): void {
   const targets = new Map<string, string[]>();
-  for (const [from, to] of mappings) {
-    if (!targets.has(from)) targets.set(from, []);
-    targets.get(from)!.push(to);
-  }
+  for (const [from, to] of mappings) targets.getOrInsert(from, []).push(to);
   for (const [from, to] of targets)
     if (level.has(from) || level.has(ANY_POLICY)) level.set(from, to);
 }
