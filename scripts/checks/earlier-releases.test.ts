@@ -15,7 +15,7 @@ const OF_OTHER_PROJECTS = /[/-]cni[/.]|^src\/store\/(backup|wire)\//;
 
 /** A version in quotes is a value, such as CRI's "0.1.0". */
 const RELEASE =
-  /(?<![\w."/:-])0\.[1-9]\d?\.\d+(?![\w/]|\.\d)|\b(?:before|up to|since) 0\.[1-9],|\b(?:earlier|older|previous) (?:releases?|(?:versions? of )?kubun)\b|@deprecated/i;
+  /(?<![\w."/:-])0\.[1-9]\d?\.\d+(?![\w/]|\.\d)|\bkubun 0\.\d|\b(?:before|up to|since) 0\.[1-9],|\b(?:earlier|older|previous) (?:releases?|(?:versions? of )?kubun)\b|@deprecated/i;
 
 function mentionsIn(source: string): string | undefined {
   const unwrapped = source.replaceAll(/\n\s*(?:\/\/|\*) /g, " ");
@@ -24,6 +24,7 @@ function mentionsIn(source: string): string | undefined {
 
 test.each([
   ["// 0.2.0 and earlier wrote this.", "0.2.0"],
+  ["// kubun 0.1 listed it.", "kubun 0.1"],
   ["// A node of an earlier\n  // release lacks it.", "earlier release"],
   ['const cidr = "10.0.1.0/24"; // as 10.0.1.0', undefined],
 ])("%p names the release %p", (source, expected) => expect(mentionsIn(source)).toBe(expected));

@@ -35,13 +35,9 @@ export interface CronPlan {
   requeueAfter?: number;
 }
 
-/** Manually created Jobs have the CronJob as their owner, but never count as active. */
+/** Manually created Jobs have the CronJob as their owner, but are never added to this list. */
 export const inActiveList = (cron: CronJob, job: Job) =>
-  !isManual(job) && (cron.status?.active?.some((a) => a.uid === job.metadata.uid) ?? false);
-
-/** Whether `kubectl create job --from` created the Job. kubun 0.1 listed such Jobs as active. */
-const isManual = ({ metadata }: Job) =>
-  metadata.annotations?.["cronjob.kubernetes.io/instantiate"] === "manual";
+  cron.status?.active?.some((a) => a.uid === job.metadata.uid) ?? false;
 
 /**
  * @param owned All Jobs that the CronJob controls. An active Job that is not among them was
@@ -52,9 +48,7 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
   const recordEvent = (type: EventType, reason: string, message: string) =>
     writes.push(event(cronJobs, cron, type, reason, message));
   const status: batchV1.CronJobStatus = { ...cron.status };
-  let active = (status.active ?? []).filter(
-    (a) => !owned.some((job) => job.metadata.uid === a.uid && isManual(job)),
-  );
+  let active = status.active ?? [];
   const overHistoryLimit = jobsOverHistoryLimit(cron, owned);
   const plan = (overrides: Partial<CronPlan> = {}): CronPlan => {
     const { active: _, ...rest } = status;

@@ -46,11 +46,6 @@ const job = (
       : {}),
   },
 });
-/** Marks a Job as `kubectl create job --from` does. */
-const manual = (j: batchV1.Job): batchV1.Job => ({
-  ...j,
-  metadata: { ...j.metadata, annotations: { "cronjob.kubernetes.io/instantiate": "manual" } },
-});
 const active = (...names: string[]) => ({
   active: names.map((name) => ({
     kind: "Job",
@@ -188,13 +183,6 @@ describe("a scheduled Job", () => {
       ["UnexpectedJob", "start 2026-01-01T01:00:00Z"],
       "02:00:00",
     ],
-    ...(["Replace", "Forbid"] as const).map((concurrencyPolicy): (typeof cases)[number] => [
-      `minds nothing that was made by hand and an earlier version noted, with ${concurrencyPolicy}`,
-      "01:00:05",
-      run(active("manual"), { concurrencyPolicy }, [manual(job("manual"))]),
-      ["UnexpectedJob", "start 2026-01-01T01:00:00Z"],
-      "02:00:00",
-    ]),
   ];
   for (const [name, now, { status, spec, owned }, expected, next] of cases)
     test(name, () => {
