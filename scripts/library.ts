@@ -13,13 +13,6 @@ import { buildWeb, webExports } from "./bundles/web-build.ts";
 
 const root = join(import.meta.dirname, "..");
 
-/**
- * Jest 29's sandbox lacks these symbols of Node.js, without which `await using` cannot dispose of a
- * cluster.
- */
-const DISPOSE_SYMBOLS =
-  'Symbol.dispose ??= Symbol.for("nodejs.dispose"); Symbol.asyncDispose ??= Symbol.for("nodejs.asyncDispose");';
-
 const define = {
   "globalThis.kubunLibraryDirectory": "__directory",
   "import.meta.dirname": "__directory",
@@ -43,7 +36,7 @@ async function compileJavaScript(outdir: string): Promise<void> {
     naming: { entry: "[dir]/[name].js", chunk: "[name]-[hash].js" },
     define,
     // Jest 29 defines only import.meta.url.
-    banner: `const __directory = import.meta.dirname ?? (import.meta.url && decodeURIComponent(new URL(".", import.meta.url).pathname));\n${DISPOSE_SYMBOLS}`,
+    banner: `const __directory = import.meta.dirname ?? (import.meta.url && decodeURIComponent(new URL(".", import.meta.url).pathname));`,
     plugins: [withoutPages],
   });
 }
@@ -76,7 +69,7 @@ async function compileCommonJs(outdir: string): Promise<void> {
     format: "cjs",
     packages: "external",
     define: { ...define, "import.meta.url": "__url" },
-    banner: `const __directory = __dirname, __url = require("node:url").pathToFileURL(__filename).href;\n${DISPOSE_SYMBOLS}`,
+    banner: `const __directory = __dirname, __url = require("node:url").pathToFileURL(__filename).href;`,
     plugins: [withoutPages, withoutControlPlane],
   });
   await Bun.write(join(outdir, "all.cjs"), outputs[0]!);
