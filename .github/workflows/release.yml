@@ -83,7 +83,7 @@ jobs:
       - run: bin/bun scripts/publishing/publish.ts images "$IMAGE" "--docker-flag=--label=org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       # Only the x86-64 runner comes with kind.
       - uses: helm/kind-action@v1
-        with: { install_only: true, version: v0.32.0 }
+        with: { install_only: true, version: v0.34.0 }
       - run: bin/bun scripts/publishing/publish.ts try "$IMAGE"
       - uses: actions/upload-artifact@v7
         with: { name: "images-${{ matrix.runner }}", path: dist/images }
