@@ -13,13 +13,7 @@ import { applyDatabase, askDatabase } from "../support/stateful.ts";
 
 const FIRST_WITH_BACKUPS = "81ae7b28";
 
-/** 0.10.0, the last release whose backups have no index. */
-const LAST_OF_FORMAT_4 = "4705edf15";
-
-for (const commit of new Set([
-  LAST_OF_FORMAT_4,
-  ...releases.slice(releases.indexOf(FIRST_WITH_BACKUPS)),
-]))
+for (const commit of releases.slice(releases.indexOf(FIRST_WITH_BACKUPS)))
   test.skipIf(lacks(...containers, await releaseInHistory(commit)))(
     `a backup of ${commit} restores, and its StatefulSet has its data`,
     async () => {

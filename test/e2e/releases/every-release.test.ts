@@ -10,13 +10,11 @@ import { join } from "node:path";
 import { FORMAT } from "../../../src/migrations/format.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { program, run, TestCluster } from "../support/cluster.ts";
-import {
-  checkOutRelease,
-  PREVIOUS_RELEASE,
-  releaseInHistory,
-  releases,
-} from "../support/release.ts";
+import { checkOutRelease, releaseInHistory, releases } from "../support/release.ts";
 import { root } from "../support/tools.ts";
+
+/** 0.9.0, the last release whose clusters and backups both have an older format. */
+const LAST_TO_CONVERT = "161a5c696";
 
 const WRITES = "rename,renameat,renameat2,fdatasync";
 const KINDS = "configmaps,secrets,deployments,statefulsets,cronjobs,roles,persistentvolumeclaims";
@@ -60,6 +58,16 @@ for (const commit of releases)
 
       cluster.program = program;
       const released = format();
+      if (released === FORMAT) {
+        // Nothing is converted, so the release can open the cluster again.
+        for (const command of [program, release.program]) {
+          cluster.program = [...command];
+          await kubun("up", "--detach", dataDir, kubeconfig);
+          expect(await contents()).toMatchObject(before);
+          await kubun("down", dataDir);
+        }
+        return;
+      }
       let kills = 0;
       while (format() === released) {
         expect(++kills).toBeLessThan(60);
@@ -77,10 +85,10 @@ for (const commit of releases)
     600_000,
   );
 
-test.skipIf(lacks(await releaseInHistory(PREVIOUS_RELEASE)))(
-  "the previous release opens its cluster after a failed `up`, and keeps its last backup",
+test.skipIf(lacks(await releaseInHistory(LAST_TO_CONVERT)))(
+  "a release with an older format opens its cluster after a failed `up`, and keeps its last backup",
   async () => {
-    await using release = await checkOutRelease(PREVIOUS_RELEASE);
+    await using release = await checkOutRelease(LAST_TO_CONVERT);
     await using cluster = await TestCluster.up(["--control-plane-only"], {
       program: release.program,
     });

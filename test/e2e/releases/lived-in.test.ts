@@ -8,6 +8,9 @@ import { PREVIOUS_RELEASE } from "../support/release.ts";
 import { testLivedIn } from "./support/lived-in.ts";
 
 await testLivedIn(PREVIOUS_RELEASE, "up");
+// 0.9.0
+await testLivedIn("161a5c696", "up");
+await testLivedIn("161a5c696", "kind");
 // 0.8.0
 await testLivedIn("5d0f0b328", "up");
 await testLivedIn("5d0f0b328", "kind");

@@ -10,12 +10,7 @@ import { containers, hosts, lacks } from "../../../src/testing/needs.ts";
 import { eventually } from "../../../src/testing/until.ts";
 import { type TestHost, TestNetwork } from "../support/hosts.ts";
 import { signalAt } from "../support/interruptions.ts";
-import {
-  PREVIOUS_RELEASE,
-  releaseExecutable,
-  releaseInHistory,
-  releases,
-} from "../support/release.ts";
+import { isTakenOver, releaseExecutable, releaseInHistory, releases } from "../support/release.ts";
 
 const TIMEOUT = 600_000;
 const DEV = "/var/lib/kubun/clusters/dev";
@@ -96,9 +91,8 @@ for (const commit of releases.slice(releases.indexOf("b9ad24351")))
       async (name, byOld, byNew) => {
         await using host = await usedHost();
         await host.sh(byOld);
-        // The main process still runs, and only the previous release's is taken over.
-        if (name === "a stop" && commit !== PREVIOUS_RELEASE)
-          await host.sh("kubun down --name dev");
+        // The main process still runs, and that of an old release is not taken over.
+        if (name === "a stop" && !isTakenOver(commit)) await host.sh("kubun down --name dev");
         await host.sh(byNew);
         await eventually(() => host.sh(IS_WHOLE));
         await expectPurged(host);
@@ -110,7 +104,7 @@ for (const commit of releases.slice(releases.indexOf("b9ad24351")))
       "is copied and deleted while that release runs it",
       async () => {
         await using host = await usedHost();
-        const up = commit === PREVIOUS_RELEASE ? UP : `${UP} 2>&1 | grep 'a kubun older than'`;
+        const up = isTakenOver(commit) ? UP : `${UP} 2>&1 | grep 'a kubun older than'`;
         await host.sh(`${up}; kubun backup dev.backup --name dev
           kubun image build box -t other:local --name dev; ${IS_WHOLE}`);
         await expectPurged(host);

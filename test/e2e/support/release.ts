@@ -38,10 +38,15 @@ export const releases = [
   "b9ad24351", // 0.7.0
   "5d0f0b328", // 0.8.0
   "161a5c696", // 0.9.0
+  "4705edf15", // 0.10.0
 ] as const;
 
-/** The release whose manual must work, and whose running clusters this version takes over. */
+/** The release whose manual must work. */
 export const PREVIOUS_RELEASE = releases.at(-1)!;
+
+/** Whether this version takes over a cluster that the release still runs: from 0.9.0 on. */
+export const isTakenOver = (commit: string): boolean =>
+  releases.slice(releases.indexOf("161a5c696")).some((each) => each === commit);
 
 /** A shallow clone lacks earlier releases. */
 export async function releaseInHistory(commit: string): Promise<Need> {

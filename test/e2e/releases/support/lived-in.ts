@@ -8,7 +8,7 @@ import { containers, lacks } from "../../../../src/testing/needs.ts";
 import { eventually } from "../../../../src/testing/until.ts";
 import { program } from "../../support/cluster.ts";
 import { type TestHost, TestNetwork } from "../../support/hosts.ts";
-import { PREVIOUS_RELEASE, releaseExecutable, releaseInHistory } from "../../support/release.ts";
+import { isTakenOver, releaseExecutable, releaseInHistory } from "../../support/release.ts";
 
 const NODE_PORTS = "20000-20100";
 
@@ -171,7 +171,7 @@ export async function testLivedIn(commit: string, way: keyof typeof createComman
       await observe(host, "before the upgrade");
       const before = await pods();
 
-      if (commit !== PREVIOUS_RELEASE) await host.sh("kubun down --name home");
+      if (!isTakenOver(commit)) await host.sh("kubun down --name home");
       host.install(program);
       await host.sh("kubun down --name home; kubun up --detach --name home");
       await observe(host, "after the upgrade");
