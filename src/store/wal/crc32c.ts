@@ -1,7 +1,10 @@
-// CRC-32C (Castagnoli, RFC 3720 appendix B.4) by slicing-by-8. Every byte of the WAL and of a
-// snapshot passes through it. Reading whole words and one table halves the native build's time.
+// CRC-32C (Castagnoli, RFC 3720 appendix B.4). Every byte of the WAL and of a snapshot passes
+// through it.
+import { FOLD_STEP, Folder, REMAINDER_BYTES } from "./crc32c-fold.ts";
 
 const POLYNOMIAL = 0x82f63b78;
+/** Shorter messages are not worth the copy into the kernel's memory. */
+const MIN_FOLDED_BYTES = 2048;
 
 /** Eight tables of 256 entries. Table n has the effect of a byte that n more bytes follow. */
 function makeTables(): Int32Array {
@@ -18,15 +21,47 @@ function makeTables(): Int32Array {
 
 const tables: Int32Array = makeTables();
 
+/** Null where WebAssembly cannot be compiled, as on workerd. */
+let folder: Folder | null | undefined;
+
+function newFolder(): Folder | null {
+  try {
+    return new Folder();
+  } catch {
+    return null;
+  }
+}
+
 /**
  * The checksum of bytes[start, end), as an unsigned 32-bit number.
  *
  * @param before checksum of what came before these bytes
  */
 export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, before = 0): number {
+  // Callers pass lengths from damaged files.
+  const length = Math.min(end, bytes.length) - start;
+  if (length < MIN_FOLDED_BYTES) return crc32cByTables(bytes, start, end, before);
+  if (folder === undefined) folder = newFolder();
+  if (folder === null) return crc32cByTables(bytes, start, end, before);
+  const folded = length - (length % FOLD_STEP);
+  const remainder = folder.shorten(bytes, start, folded, ~before);
+  return crc32cByTables(
+    bytes,
+    start + folded,
+    end,
+    crc32cByTables(remainder, 0, REMAINDER_BYTES, ~0),
+  );
+}
+
+/** Slicing-by-8. Reading whole words and one table halves the native build's time. */
+export function crc32cByTables(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  before: number,
+): number {
   const table: Int32Array = tables;
   const view: DataView = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  // Callers pass lengths from damaged files.
   const lastWords = (Math.min(end, bytes.length) - 8) | 0;
   let c = ~before;
   let i = start | 0;
