@@ -336,6 +336,7 @@ export class Member implements ConsensusHost {
   async snapshot(): Promise<void> {
     this.snapshotTrigger.reset(this.state.index);
     const { meta } = await this.snapshots.save();
+    this.snapshotTrigger.recordSnapshot(this.state.mvcc.size);
     await this.#wal.removeSegmentsUpTo(meta.index);
   }
 
@@ -403,6 +404,7 @@ export class Member implements ConsensusHost {
       this.metrics.installingSnapshot = 0;
     });
     this.snapshotTrigger.reset(meta.index);
+    this.snapshotTrigger.recordSnapshot(this.state.mvcc.size);
     this.#transport.configure(this.state.membership.members);
     this.watches.resyncAll();
     this.#log.info("Installed snapshot from leader", {

@@ -87,6 +87,7 @@ export async function openMember(
   try {
     await member.snapshots.load();
     member.snapshotTrigger.reset(member.state.index);
+    member.snapshotTrigger.recordSnapshot(member.state.mvcc.size);
     const log = await openLog(member, options, isRestored);
     member.state.auth.dropTokensUpTo(log.wal.lastIndex);
     const peers = await findPeers(member.state, options, log);
