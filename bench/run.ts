@@ -10,7 +10,17 @@ import { bool, integer, parseFlags, text, UsageError } from "../src/cmd/model/fl
 import { isOnDeno } from "../src/testing/executable.ts";
 import { type Benchmark, type Row, table } from "./report.ts";
 
-const withBaseline = ["api", "boot", "gateway", "job", "kind", "kind-costs", "scale", "streams"];
+const withBaseline = [
+  "api",
+  "boot",
+  "gateway",
+  "job",
+  "kind",
+  "kind-costs",
+  "scale",
+  "store",
+  "streams",
+];
 
 const flags = {
   quick: bool(false, "end within a minute"),

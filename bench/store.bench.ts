@@ -1,20 +1,22 @@
-// The store beside etcd: each alone on one CPU and the load on another,
-// then both with all CPUs, one run of each in turn. Writes are fsynced by both,
-// on the same file system.
+// The store beside etcd, and beside an earlier kubun with `--baseline`: each alone on one CPU and the
+// load on another, then with all CPUs, one run of each in turn. All fsync their writes, on the same
+// file system.
 import { randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { connect, createClient } from "../src/rpc/client.ts";
 import { KV } from "../src/rpc/gen/etcd/rpc_pb.ts";
-import { Lines } from "./lines.ts";
+import { executable } from "../src/testing/executable.ts";
+import { baselineExecutable } from "./baseline.ts";
+import { type Figure, rowsBesidePeers } from "./lines.ts";
+import { findPeer } from "./peers.ts";
 import { cpuSecondsOf, memoryOf, settledMemory } from "./processes.ts";
 import { type BenchOptions, type Row, runGroups } from "./report.ts";
 import { get, getSerializable, keyOf, put, txn } from "./store/frames.ts";
 import { type LoadResult, load, noH2load } from "./store/h2load.ts";
-import { Cluster, type Cpus, etcdPeer, type Kind } from "./store/servers.ts";
+import { Cluster, type Cpus, type Program } from "./store/servers.ts";
 import type { WatchResult } from "./store/watchers.ts";
 
-const kinds: readonly Kind[] = ["ours", "etcd"];
 const KEYS = 10_000;
 const PUT_PATH = "/etcdserverpb.KV/Put";
 const GET_PATH = "/etcdserverpb.KV/Range";
@@ -61,7 +63,7 @@ function fill(cluster: Cluster, keys: number, bytes: number): Promise<void> {
   });
 }
 
-/** Both drop the history that a run left, so that no run pays for the one before. */
+/** Drops the history that a run left, so that no run pays for the one before. */
 async function compact(cluster: Cluster): Promise<void> {
   const revision = await revisionOf(cluster);
   await kv(cluster, (c) => c.compact({ revision: BigInt(revision), physical: true }));
@@ -97,21 +99,26 @@ async function measure(
   const cpuEach = ((cpuSecondsOf(cluster.pids) - cpu) / requests) * 1e6;
   const created = (await revisionOf(cluster)) - before;
   if (created !== (writes ? requests : 0))
-    throw new Error(`${cluster.kind}: ${requests} requests of ${path} made ${created} revisions`);
+    throw new Error(
+      `${cluster.program.title}: ${requests} requests of ${path} made ${created} revisions`,
+    );
   if (loaded.bytes < requests * minResponseBytes)
     throw new Error(
-      `${cluster.kind}: ${path} answered ${loaded.bytes} bytes to ${requests} requests`,
+      `${cluster.program.title}: ${path} answered ${loaded.bytes} bytes to ${requests} requests`,
     );
   if (writes) await compact(cluster);
   return { ...loaded, cpu: cpuEach };
 }
+
+/** Adds the servers' CPU microseconds per event, including its share of the put. */
+type Watched = WatchResult & { serverCpu: number };
 
 async function watch(
   cluster: Cluster,
   watchers: number,
   puts: number,
   cpus: Cpus,
-): Promise<WatchResult> {
+): Promise<Watched> {
   const script = join(import.meta.dirname, "store/watchers.ts");
   const command = [
     "taskset",
@@ -127,9 +134,11 @@ async function watch(
   try {
     let output = "";
     let started: Promise<unknown> | undefined;
+    let cpu = 0;
     for await (const chunk of child.stdout) {
       output += new TextDecoder().decode(chunk);
       if (!started && output.startsWith("ready\n")) {
+        cpu = cpuSecondsOf(cluster.pids);
         started = load({
           endpoint: cluster.endpoint,
           path: PUT_PATH,
@@ -141,9 +150,11 @@ async function watch(
       }
     }
     await started;
-    if ((await child.exited) !== 0) throw new Error(`the watchers of ${cluster.kind} failed`);
+    const serverCpu = ((cpuSecondsOf(cluster.pids) - cpu) / (watchers * puts)) * 1e6;
+    if ((await child.exited) !== 0)
+      throw new Error(`the watchers of ${cluster.program.title} failed`);
     await compact(cluster);
-    return JSON.parse(output.split("\n")[1]!) as WatchResult;
+    return { ...(JSON.parse(output.split("\n")[1]!) as WatchResult), serverCpu };
   } finally {
     child.kill("SIGKILL");
   }
@@ -164,166 +175,166 @@ interface Plan {
   suffix: string;
 }
 
-async function traffic(plan: Plan, peer: string): Promise<Row[]> {
-  const { size, rounds, seconds, cpus } = plan;
-  const lines = new Lines("store", plan.suffix);
-  await using ours = await Cluster.start("ours", size, cpus);
-  await using etcd = await Cluster.start("etcd", size, cpus);
-  const clusters = { ours, etcd };
-  await Promise.all(kinds.map((kind) => fill(clusters[kind], KEYS, 256)));
-  log(`warming up: ${plan.warmUp} puts and gets each`);
-  for (const kind of kinds) {
-    const { endpoint } = clusters[kind];
-    await load({
-      endpoint,
-      path: PUT_PATH,
-      body: put,
-      clients: 64,
-      requests: plan.warmUp,
-      cpus: cpus.client,
-    });
-    await load({
-      endpoint,
-      path: GET_PATH,
-      body: get,
-      clients: 64,
-      requests: plan.warmUp,
-      cpus: cpus.client,
-    });
-    await compact(clusters[kind]);
+/** A running store and its samples. */
+interface Side {
+  cluster: Cluster;
+  figures: Figure[];
+}
+
+/** kubun comes first. */
+async function findPrograms(baseline: string): Promise<Program[]> {
+  const programs: Program[] = [{ title: "kubun", command: [executable, "store"] }];
+  const etcd = findPeer("etcd");
+  if (etcd)
+    programs.push({ title: etcd.title, command: [etcd.path, "--logger=zap", "--log-level=error"] });
+  if (baseline) {
+    const command = [await baselineExecutable(baseline), "store"];
+    programs.push({ title: `kubun at ${baseline}`, command });
   }
-  const each = async (work: Work, add: (kind: Kind, l: Measured) => void) => {
-    for (const kind of kinds) add(kind, await measure(clusters[kind], work, cpus, seconds));
-  };
-  for (let round = 1; round <= rounds; round++) {
-    log(`${size} member${size > 1 ? "s" : ""}${plan.suffix}: round ${round} of ${rounds}`);
-    for (const clients of plan.inFlight) {
-      const aim = clients >= 64 ? "≥ 3×" : "≥ 1×";
-      await each(
-        { path: PUT_PATH, body: put, clients, writes: true, minResponseBytes: 10 },
-        (kind, l) => {
-          lines.add(kind === "ours", l.perSecond, `puts at ${clients} in flight`, "1/s", aim);
-          lines.add(
-            kind === "ours",
-            l.p50,
-            `p50 of puts at ${clients} in flight`,
-            "ms",
-            "≥ 1×",
-            false,
-          );
-          lines.add(
-            kind === "ours",
-            l.p99,
-            `p99 of puts at ${clients} in flight`,
-            "ms",
-            "≥ 1×",
-            false,
-          );
-          lines.add(
-            kind === "ours",
-            l.cpu,
-            `CPU time of a put at ${clients} in flight`,
-            "µs",
-            "≥ 1×",
-            false,
-          );
-        },
-      );
+  return programs;
+}
+
+async function startSides(
+  programs: readonly Program[],
+  size: number,
+  cpus: Cpus,
+  cleanup: AsyncDisposableStack,
+): Promise<Side[]> {
+  const sides: Side[] = [];
+  for (const program of programs)
+    sides.push({ cluster: cleanup.use(await Cluster.start(program, size, cpus)), figures: [] });
+  return sides;
+}
+
+/** Each store goes first in turn, because a run shares the machine with what the last one left. */
+const inTurn = (sides: readonly Side[], round: number): Side[] =>
+  sides.map((_, i) => sides[(i + round) % sides.length]!);
+
+function rowsOf(sides: readonly Side[], suffix: string): Row[] {
+  const [own, ...peers] = sides.map(({ cluster, figures }) => ({
+    title: cluster.program.title,
+    figures,
+  }));
+  return rowsBesidePeers("store", own!, peers).map((row) => ({
+    ...row,
+    metric: `${row.metric}${suffix}`,
+    aim: row.peer?.startsWith("kubun") ? "≥ 0.9×" : row.aim,
+  }));
+}
+
+const rate = (value: number, metric: string): Figure => [value, metric, "1/s", "≥ 2×"];
+const cost = (value: number, metric: string, unit: string): Figure => [
+  value,
+  metric,
+  unit,
+  "≥ 1×",
+  false,
+];
+
+/** The requests of a plan, by the names of their rows. */
+function workloadsOf(plan: Plan): [string, Work][] {
+  const write = { clients: 64, writes: true, minResponseBytes: 10 };
+  const read = { path: GET_PATH, clients: 64, writes: false, minResponseBytes: 256 };
+  return [
+    ...plan.inFlight.map((clients): [string, Work] => [
+      `puts at ${clients} in flight`,
+      { ...write, path: PUT_PATH, body: put, clients },
+    ]),
+    ["linearizable gets, 64 in flight", { ...read, body: get }],
+    ["serializable gets, 64 in flight", { ...read, body: getSerializable }],
+    ["transactions, 64 in flight", { ...write, path: "/etcdserverpb.KV/Txn", body: txn }],
+  ];
+}
+
+async function traffic(plan: Plan, programs: readonly Program[]): Promise<Row[]> {
+  const { size, rounds, seconds, cpus } = plan;
+  await using cleanup = new AsyncDisposableStack();
+  const sides = await startSides(programs, size, cpus, cleanup);
+  await Promise.all(sides.map(({ cluster }) => fill(cluster, KEYS, 256)));
+  log(`warming up: ${plan.warmUp} puts and gets each`);
+  for (const { cluster } of sides) {
+    const { endpoint } = cluster;
+    const target = { endpoint, clients: 64, requests: plan.warmUp, cpus: cpus.client };
+    await load({ ...target, path: PUT_PATH, body: put });
+    await load({ ...target, path: GET_PATH, body: get });
+    await compact(cluster);
+  }
+  for (let round = 0; round < rounds; round++) {
+    log(`${size} member${size > 1 ? "s" : ""}${plan.suffix}: round ${round + 1} of ${rounds}`);
+    for (const [name, work] of workloadsOf(plan)) {
+      for (const { cluster, figures } of inTurn(sides, round)) {
+        const { perSecond, p50, p99, cpu } = await measure(cluster, work, cpus, seconds);
+        figures.push(rate(perSecond, name), cost(cpu, `CPU time of ${name}`, "µs"));
+        if (work.writes)
+          figures.push(cost(p50, `p50 of ${name}`, "ms"), cost(p99, `p99 of ${name}`, "ms"));
+      }
     }
-    const read = { path: GET_PATH, clients: 64, writes: false, minResponseBytes: 256 };
-    await each({ ...read, body: get }, (kind, l) => {
-      lines.add(kind === "ours", l.perSecond, "linearizable gets, 64 in flight", "1/s", "≥ 3×");
-      lines.add(kind === "ours", l.cpu, "CPU time of such a get", "µs", "≥ 1×", false);
-    });
-    await each({ ...read, body: getSerializable }, (kind, l) =>
-      lines.add(kind === "ours", l.perSecond, "serializable gets, 64 in flight", "1/s", "≥ 3×"),
-    );
-    await each(
-      { path: "/etcdserverpb.KV/Txn", body: txn, clients: 64, writes: true, minResponseBytes: 10 },
-      (kind, l) =>
-        lines.add(kind === "ours", l.perSecond, "transactions, 64 in flight", "1/s", "≥ 3×"),
-    );
     for (const [watchers, puts] of plan.watches) {
-      for (const kind of kinds) {
-        const w = await watch(clusters[kind], watchers, puts, cpus);
+      const name = `watch events to ${watchers} watcher${watchers > 1 ? "s" : ""}`;
+      for (const { cluster, figures } of inTurn(sides, round)) {
+        const w = await watch(cluster, watchers, puts, cpus);
         if (w.cpu > w.seconds * 0.9)
-          log(`the client is what is measured: ${kind}, ${watchers} watchers`);
-        lines.add(
-          kind === "ours",
-          w.events / w.seconds,
-          `watch events to ${watchers} watcher${watchers > 1 ? "s" : ""}`,
-          "1/s",
-          "≥ 1×",
+          log(`the client is what is measured: ${cluster.program.title}, ${name}`);
+        figures.push(
+          rate(w.events / w.seconds, name),
+          cost(w.serverCpu, `CPU time of ${name}`, "µs"),
         );
       }
     }
   }
-  return lines.rows(peer);
+  return rowsOf(sides, plan.suffix);
 }
 
 /** Memory and startup time with 100,000 keys of 1 KB. */
-async function hundredThousand(rounds: number, cpus: Cpus, peer: string): Promise<Row[]> {
-  const lines = new Lines("store");
-  await using ours = await Cluster.start("ours", 1, cpus);
-  await using etcd = await Cluster.start("etcd", 1, cpus);
-  const clusters = { ours, etcd };
+async function hundredThousand(
+  rounds: number,
+  cpus: Cpus,
+  programs: readonly Program[],
+): Promise<Row[]> {
+  await using cleanup = new AsyncDisposableStack();
+  const sides = await startSides(programs, 1, cpus, cleanup);
   log("100 000 keys of 1 KB");
-  for (const kind of kinds) {
-    await fill(clusters[kind], 100_000, 1024);
-    const { rss, pss } = await settledMemory(clusters[kind].pids);
-    lines.add(
-      kind === "ours",
-      rss,
-      "RSS with 100 000 keys of 1 KB, written before",
-      "MiB",
-      "≥ 1×",
-      false,
-    );
-    lines.add(
-      kind === "ours",
-      pss,
-      "PSS with 100 000 keys of 1 KB, written before",
-      "MiB",
-      "≥ 1×",
-      false,
+  for (const { cluster, figures } of sides) {
+    const idle = cpuSecondsOf(cluster.pids);
+    await fill(cluster, 100_000, 1024);
+    const { rss, pss } = await settledMemory(cluster.pids);
+    figures.push(
+      cost(rss, "RSS with 100 000 keys of 1 KB, written before", "MiB"),
+      cost(pss, "PSS with 100 000 keys of 1 KB, written before", "MiB"),
+      cost((cpuSecondsOf(cluster.pids) - idle) * 1000, "CPU time of writing them", "ms"),
     );
   }
   for (let round = 0; round < rounds; round++) {
-    for (const kind of kinds) {
-      const cluster = clusters[kind];
+    for (const { cluster, figures } of inTurn(sides, round)) {
       await cluster.down();
       const startedAt = performance.now();
       await cluster.up();
-      lines.add(
-        kind === "ours",
-        performance.now() - startedAt,
-        "start with them, until a linearizable read",
-        "ms",
-        "≥ 1×",
-        false,
+      figures.push(
+        cost(performance.now() - startedAt, "start with them, until a linearizable read", "ms"),
+        cost(cpuSecondsOf(cluster.pids) * 1000, "CPU time of that start", "ms"),
       );
-      const count = await kv(cluster, async (c) =>
-        Number(
-          (await c.range({ key: keyOf(0), rangeEnd: Buffer.from("bench0"), countOnly: true }))
-            .count,
-        ),
+      const { count } = await kv(cluster, (c) =>
+        c.range({ key: keyOf(0), rangeEnd: Buffer.from("bench0"), countOnly: true }),
       );
-      if (count !== 100_000) throw new Error(`${kind} has ${count} keys after its start`);
+      if (count !== 100_000n)
+        throw new Error(`${cluster.program.title} has ${count} keys after its start`);
       const { rss, pss } = memoryOf(cluster.pids);
-      lines.add(kind === "ours", rss, "RSS after that start", "MiB", "≥ 1×", false);
-      lines.add(kind === "ours", pss, "PSS after that start", "MiB", "≥ 1×", false);
+      figures.push(
+        cost(rss, "RSS after that start", "MiB"),
+        cost(pss, "PSS after that start", "MiB"),
+      );
     }
   }
-  return lines.rows(peer);
+  return rowsOf(sides, "");
 }
 
 export default async function store(options: BenchOptions): Promise<Row[]> {
   const { quick } = options;
-  if (noH2load || !etcdPeer) {
-    log(`skipped: ${noH2load ?? "etcd is missing"}`);
+  if (noH2load) {
+    log(`skipped: ${noH2load}`);
     return [];
   }
-  const peer = etcdPeer.title;
+  const programs = await findPrograms(options.baseline);
   const count = availableParallelism();
   const one: Cpus =
     count > 1
@@ -331,7 +342,7 @@ export default async function store(options: BenchOptions): Promise<Row[]> {
       : { server: "0", client: "0" };
   const all: Cpus = { server: `0-${count - 1}`, client: one.client };
   log(
-    `${peer}; the server on CPU ${one.server}, the load (h2load, watchers) on ${one.client}. Go's etcd can use more: see the lines "all CPUs".`,
+    `The server on CPU ${one.server}, the load (h2load, watchers) on ${one.client}. Go's etcd can use more: see the lines "all CPUs".`,
   );
   log(
     "n in flight: 1 = 1 connection; 64 and 256 = 16 connections; 1000 = 20. Values of 256 bytes. The revisions made are counted.",
@@ -359,11 +370,11 @@ export default async function store(options: BenchOptions): Promise<Row[]> {
     warmUp: 120_000,
   };
   const groups = {
-    "one CPU": () => traffic({ ...single, cpus: one, suffix: "" }, peer),
-    large: () => hundredThousand(rounds, one, peer),
+    "one CPU": () => traffic({ ...single, cpus: one, suffix: "" }, programs),
+    large: () => hundredThousand(rounds, one, programs),
     "all CPUs": async () =>
-      quick ? [] : traffic({ ...single, cpus: all, suffix: " (all CPUs)" }, peer),
-    "3 members": () => traffic({ ...three, cpus: all, suffix: " (3 members, all CPUs)" }, peer),
+      quick ? [] : traffic({ ...single, cpus: all, suffix: " (all CPUs)" }, programs),
+    "3 members": () => traffic({ ...three, cpus: all, suffix: " (3 members, all CPUs)" }, programs),
   };
   return runGroups(groups, options);
 }

@@ -6,15 +6,14 @@ import { join } from "node:path";
 import type { Subprocess } from "bun";
 import { connect, createClient } from "../../src/rpc/client.ts";
 import { KV, Maintenance } from "../../src/rpc/gen/etcd/rpc_pb.ts";
-import { executable } from "../../src/testing/executable.ts";
 import { freePort } from "../../src/testing/ports.ts";
-import { findPeer, type Peer } from "../peers.ts";
 import { until } from "../processes.ts";
 
-export type Kind = "ours" | "etcd";
-
-/** Undefined if etcd is not installed. */
-export const etcdPeer: Peer | undefined = findPeer("etcd");
+/** A store that takes etcd's flags. */
+export interface Program {
+  title: string;
+  command: readonly string[];
+}
 
 export interface Cpus {
   server: string;
@@ -29,27 +28,27 @@ interface MemberProcess {
   process?: Subprocess;
 }
 
-/** A cluster of one or more members of one kind. */
+/** A cluster of one or more members of one program. */
 export class Cluster implements AsyncDisposable {
-  readonly kind: Kind;
+  readonly program: Program;
   readonly #cpus: Cpus;
   readonly #dir = mkdtempSync(join(tmpdir(), "kubun-bench-store-"));
   readonly #members: MemberProcess[];
   #leader = 0;
 
-  private constructor(kind: Kind, cpus: Cpus, members: MemberProcess[]) {
-    this.kind = kind;
+  private constructor(program: Program, cpus: Cpus, members: MemberProcess[]) {
+    this.program = program;
     this.#cpus = cpus;
     this.#members = members;
     for (const m of members) m.dir = join(this.#dir, m.name);
   }
 
   /** Starts the members; resolves when the leader serves. */
-  static async start(kind: Kind, size: number, cpus: Cpus): Promise<Cluster> {
+  static async start(program: Program, size: number, cpus: Cpus): Promise<Cluster> {
     const members: MemberProcess[] = [];
     for (let i = 0; i < size; i++)
       members.push({ name: `m${i}`, client: freePort(), peer: freePort(), dir: "" });
-    const cluster = new Cluster(kind, cpus, members);
+    const cluster = new Cluster(program, cpus, members);
     try {
       await cluster.up();
     } catch (error) {
@@ -68,11 +67,11 @@ export class Cluster implements AsyncDisposable {
   async up(): Promise<void> {
     for (const m of this.#members) m.process ??= this.#spawn(m);
     const deadline = 60;
-    await until(`${this.kind} does not serve`, deadline, async () => {
+    await until(`${this.program.title} does not serve`, deadline, async () => {
       for (const [i, m] of this.#members.entries()) {
         if (m.process?.exitCode !== null)
           throw new Error(
-            `${this.kind} ended: ${readFileSync(join(this.#dir, `${m.name}.log`), "utf8")}`,
+            `${this.program.title} ended: ${readFileSync(join(this.#dir, `${m.name}.log`), "utf8")}`,
           );
         const status = await this.#tryCall(i, (c) =>
           createClient(Maintenance, c).status({}, { timeout: 1000 }),
@@ -123,10 +122,7 @@ export class Cluster implements AsyncDisposable {
       `--initial-advertise-peer-urls=${peer}`,
       `--initial-cluster=${peers}`,
     ];
-    const command =
-      this.kind === "etcd"
-        ? [etcdPeer!.path, ...flags, ...clustered, "--logger=zap", "--log-level=error"]
-        : [executable, "store", ...flags, ...clustered];
+    const command = [...this.program.command, ...flags, ...clustered];
     const log = Bun.file(join(this.#dir, `${m.name}.log`));
     return Bun.spawn(["taskset", "-c", this.#cpus.server, ...command], {
       stdout: log,
