@@ -3,9 +3,6 @@
 //
 // The native build's compiler stores every assigned local to the stack, so the sums are long
 // expressions of inlined functions, whose offsets are constants.
-import { copyBlock } from "./blocks";
-
-const IPV4_HEADER_BYTES = 20;
 
 /** Folds the carries into 16 bits. Adding a number to itself rotated sums its halves, with carry. */
 export function fold(total: u64): u32 {
@@ -13,10 +10,14 @@ export function fold(total: u64): u32 {
   return (half + rotr<u32>(half, 16)) >> 16;
 }
 
-/** The sum of lanes. No packet is long enough for one to overflow. */
-function total(lanes: v128): u64 {
-  const both = i64x2.add(i64x2.extend_low_i32x4_u(lanes), i64x2.extend_high_i32x4_u(lanes));
-  return i64x2.extract_lane(both, 0) + i64x2.extract_lane(both, 1);
+/** The sum of lanes. No packet is long enough for it to overflow. */
+function total(lanes: v128): u32 {
+  return (
+    i32x4.extract_lane(lanes, 0) +
+    i32x4.extract_lane(lanes, 1) +
+    i32x4.extract_lane(lanes, 2) +
+    i32x4.extract_lane(lanes, 3)
+  );
 }
 
 /** Adds eight 16-bit words pairwise into four lanes. */
@@ -52,9 +53,11 @@ function sumOf8Bytes(at: i32): u64 {
   return <u64>load<u32>(at) + <u64>load<u32>(at, 4);
 }
 
-/** Adds up the whole blocks of 16 bytes in a range. */
-function sumOfBlocks(at: i32, length: i32): u64 {
-  let lanes = i32x4.splat(0);
+/** Adds up a range in blocks of 16 bytes. It reads the whole of the last one. */
+function sumOfBlocks(at: i32, length: i32): u32 {
+  const offsets = i8x16(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15);
+  const isInRange = i8x16.gt_s(i8x16.splat(<i8>(length & 15)), offsets);
+  let lanes = pairs(v128.and(v128.load(at + (length & ~15)), isInRange));
   const end = at + (length & ~255);
   for (; at < end; at += 256)
     lanes = i32x4.add(lanes, i32x4.add(lanesOf128Bytes(at), lanesOf128Bytes(at + 128)));
@@ -65,16 +68,8 @@ function sumOfBlocks(at: i32, length: i32): u64 {
   return total(lanes);
 }
 
-/** Adds up the words of a range. */
-export function sum(at: i32, length: i32): u32 {
-  if (length === IPV4_HEADER_BYTES)
-    return fold(sumOf8Bytes(at) + sumOf8Bytes(at + 8) + <u64>load<u32>(at, 16));
+function sumOfWords(at: i32, length: i32): u64 {
   let added: u64 = 0;
-  if (ASC_FEATURE_SIMD && length >= 32) {
-    added = sumOfBlocks(at, length);
-    at += length & ~15;
-    length &= 15;
-  }
   for (; length >= 8; length -= 8) {
     added += sumOf8Bytes(at);
     at += 8;
@@ -82,39 +77,27 @@ export function sum(at: i32, length: i32): u32 {
   if (length & 4) added += load<u32>(at);
   if (length & 2) added += load<u16>(at + (length & 4));
   if (length & 1) added += load<u8>(at + (length & 6));
-  return fold(added);
+  return added;
 }
 
-function copy128Bytes(to: i32, at: i32): void {
-  v128.store(to, v128.load(at, 0), 0);
-  v128.store(to, v128.load(at, 16), 16);
-  v128.store(to, v128.load(at, 32), 32);
-  v128.store(to, v128.load(at, 48), 48);
-  v128.store(to, v128.load(at, 64), 64);
-  v128.store(to, v128.load(at, 80), 80);
-  v128.store(to, v128.load(at, 96), 96);
-  v128.store(to, v128.load(at, 112), 112);
+/** Adds up the words of a range, for a caller that adds more before it folds. */
+export function unfoldedSum(at: i32, length: i32): u64 {
+  if (ASC_FEATURE_SIMD) return sumOfBlocks(at, length);
+  else return sumOfWords(at, length);
 }
 
-/**
- * Copies and sums a range. `to` may overlap it if it is at least 16 bytes lower. Each block is
- * loaded twice, which costs less than a local would.
- */
-export function copySum(to: i32, at: i32, length: i32): u32 {
-  if (!ASC_FEATURE_SIMD || length < 128) {
-    const added = sum(at, length);
-    memory.copy(to, at, length);
-    return added;
-  }
-  let lanes = i32x4.splat(0);
-  for (const end = at + (length & ~127); at < end; at += 128) {
-    lanes = i32x4.add(lanes, lanesOf128Bytes(at));
-    copy128Bytes(to, at);
-    to += 128;
-  }
-  length &= 127;
-  const rest = sum(at, length);
-  for (let i = 0; i < length - 16; i += 16) copyBlock(to + i, at + i);
-  if (length > 0) copyBlock(to + length - 16, at + length - 16);
-  return fold(total(lanes) + rest);
+/** Adds up the words of a range. */
+export function sum(at: i32, length: i32): u32 {
+  return fold(unfoldedSum(at, length));
+}
+
+/** Adds up an IPv4 header without options. */
+export function sumOf20Bytes(at: i32): u32 {
+  return fold(
+    <u64>load<u32>(at) +
+      load<u32>(at, 4) +
+      load<u32>(at, 8) +
+      load<u32>(at, 12) +
+      load<u32>(at, 16),
+  );
 }

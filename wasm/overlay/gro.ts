@@ -2,8 +2,8 @@
 // that they pass the network stack as one. Linux trusts the result's checksum, so each packet's is
 // verified first.
 import { sameBlock } from "./blocks";
-import { fold, sum } from "./checksum";
-import { extend, recentWrite, VIRTIO, write } from "./device";
+import { fold, sum, sumOf20Bytes, unfoldedSum } from "./checksum";
+import { extend, hasWriteCapacity, recentWrite, VIRTIO, write } from "./device";
 import { OFFLOAD, OFFLOAD_DATAGRAMS, OFFLOAD_HEADER } from "./layout";
 import { isV6, TCP, UDP } from "./packet";
 
@@ -135,6 +135,15 @@ function continues(record: i32, at: i32, total: i32): bool {
   )
     return false;
   if (((load<u32>(inner, 12) ^ load<u32>(other, 12)) & ~FIN_PSH_WORD) !== 0) return false;
+  return sameOptions(inner, other);
+}
+
+function sameOptions(inner: i32, other: i32): bool {
+  // Timestamps alone, as Linux sends them.
+  if (headerLength - transport === 32)
+    return (
+      load<u64>(inner, 20) === load<u64>(other, 20) && load<u32>(inner, 28) === load<u32>(other, 28)
+    );
   for (let i = 20; i < headerLength - transport; i += 4)
     if (load<u32>(inner + i) !== load<u32>(other + i)) return false;
   return true;
@@ -147,7 +156,9 @@ function pseudo(at: i32, length: i32): u64 {
 }
 
 function hasValidChecksum(at: i32, total: i32): bool {
-  return fold(pseudo(at, total - transport) + sum(at + transport, total - transport)) === 0xffff;
+  return (
+    fold(pseudo(at, total - transport) + unfoldedSum(at + transport, total - transport)) === 0xffff
+  );
 }
 
 /** Whether this packet must be the write's last part. */
@@ -173,11 +184,14 @@ function append(record: i32, at: i32, total: i32): void {
   if (ends(record, at, length)) store<i32>(record, CLOSED, STATE);
 }
 
-/** Appends the packet to an open write of its flow, or starts a new write. */
-export function coalesce(at: i32, total: i32): void {
+/**
+ * Appends the packet to an open write of its flow, or starts a new write. Returns the write if the
+ * packet was appended and more may follow, else 0.
+ */
+export function coalesce(at: i32, total: i32): i32 {
   if ((load<i32>(OFFLOAD) & OFFLOAD_HEADER) === 0 || !hasFlow(at, total)) {
     write(at, total);
-    return;
+    return 0;
   }
   const eligible = canCoalesce(at, total);
   const found = find(at);
@@ -200,7 +214,7 @@ export function coalesce(at: i32, total: i32): void {
       hasValidChecksum(at, total)
     ) {
       append(found, at, total);
-      return;
+      return load<i32>(found, STATE) === CLOSED ? 0 : found;
     }
     // Nothing may overtake this packet.
     store<i32>(found, CLOSED, STATE);
@@ -214,6 +228,66 @@ export function coalesce(at: i32, total: i32): void {
   store<i32>(record, 1, PART_COUNT);
   store<u32>(record, protocol, PROTOCOL);
   store<i32>(record, eligible && !ends(record, at, total - headerLength) ? OPEN : CLOSED, STATE);
+  return 0;
+}
+
+/**
+ * Whether the IP header is valid, and is that of `model` before its TTL was decremented.
+ * @param distance the number of packets from `model` to this one
+ */
+function repeatsIpHeader(at: i32, model: i32, distance: i32): bool {
+  if (transport === 40)
+    return (
+      load<u64>(at) === load<u64>(model) + ((<u64>1) << 56) &&
+      sameBlock(at + 8, model + 8) &&
+      sameBlock(at + 24, model + 24)
+    );
+  const differences =
+    <u64>(load<u32>(at) ^ load<u32>(model)) |
+    (load<u32>(at, 6) ^ (load<u32>(model, 6) + (1 << 16))) |
+    (load<u64>(at, 12) ^ load<u64>(model, 12));
+  if (differences !== 0 || sumOf20Bytes(at) !== 0xffff) return false;
+  if (load<u8>(at, 6) !== 0) return true;
+  return bswap<u16>(load<u16>(at, 4)) === <u16>(bswap<u16>(load<u16>(model, 4)) + distance);
+}
+
+/** Whether a TCP or UDP header is that of `model`, but for its checksum and sequence number. */
+function repeatsTransportHeader(inner: i32, model: i32, sequence: u32): bool {
+  if (load<u32>(inner) !== load<u32>(model)) return false;
+  if (protocol === UDP)
+    return load<u16>(inner, 4) === load<u16>(model, 4) && load<u16>(inner, 6) !== 0;
+  if (bswap<u32>(load<u32>(inner, 4)) !== sequence || load<u64>(inner, 8) !== load<u64>(model, 8))
+    return false;
+  return sameOptions(inner, model);
+}
+
+/**
+ * Header prediction: in a bulk stream, a packet has the headers of the one before it, so the checks
+ * of its source, route and flow would end the same. Appends the packets that follow `model` back to
+ * back while that holds and their checksums are right, and returns their number.
+ * @param model the packet for which `coalesce` has just returned `record`
+ * @param available how many more datagrams of its size the same sender's message has
+ */
+export function appendRepeats(record: i32, model: i32, total: i32, available: i32): i32 {
+  const length = total - headerLength;
+  const parts = load<i32>(record, PART_COUNT);
+  const before = load<i32>(record, TOTAL);
+  const room = min(PARTS_MAX - parts, (SEGMENT_MAX - headerLength - before) / length);
+  const limit = min(available, room);
+  const pseudoSum = pseudo(model, total - transport);
+  const sequence = bswap<u32>(load<u32>(model + transport, 4));
+  let count = 0;
+  for (let at = model + total; count < limit && hasWriteCapacity(); at += total) {
+    if (!repeatsIpHeader(at, model, count + 1)) break;
+    if (!repeatsTransportHeader(at + transport, model + transport, sequence + (count + 1) * length))
+      break;
+    if (fold(pseudoSum + unfoldedSum(at + transport, total - transport)) !== 0xffff) break;
+    extend(record, at + headerLength, length);
+    count++;
+  }
+  store<i32>(record, parts + count, PART_COUNT);
+  store<i32>(record, before + count * length, TOTAL);
+  return count;
 }
 
 /**
@@ -245,7 +319,7 @@ export function finishCoalesced(): void {
     else {
       store<u16>(at, bswap<u16>(<u16>total), 2);
       store<u16>(at, 0, 10);
-      store<u16>(at, <u16>~sum(at, 20), 10);
+      store<u16>(at, <u16>~sumOf20Bytes(at), 10);
     }
     if (protocol === UDP) store<u16>(inner, bswap<u16>(<u16>length), 4);
     // A partial checksum holds only the pseudo-header's sum.

@@ -3,7 +3,7 @@
 import { sameBlock } from "./blocks";
 import { countForwarded, drop } from "./counters";
 import { buildWriteIovecs, hasWriteCapacity, resetWrites } from "./device";
-import { coalesce, finishCoalesced } from "./gro";
+import { appendRepeats, coalesce, finishCoalesced } from "./gro";
 import { queueIcmpError, resetIcmpErrors } from "./icmp";
 import {
   AREA_IN,
@@ -100,24 +100,31 @@ function isForOwnSubnet(at: i32): bool {
   );
 }
 
-function takeDatagram(at: i32, length: i32, name: i32): void {
+/**
+ * Takes a datagram, and those that continue its stream. Returns their number.
+ * @param left the bytes from `at` to the end of the message
+ */
+function takeDatagrams(at: i32, length: i32, left: i32, name: i32): i32 {
   const total = packetLength(at, length);
   let reason = total < 0 ? -1 - total : checkSource(at, name);
   if (reason < 0 && !isForOwnSubnet(at)) reason = FOREIGN_DESTINATION;
   if (!hasWriteCapacity()) reason = TRUNCATED;
   if (reason >= 0) {
     drop(AREA_IN, reason, 1);
-    return;
+    return 1;
   }
   if (hopsLeft(at) <= 1) {
     drop(AREA_IN, TTL_EXCEEDED, 1);
     queueIcmpError(at, total, TTL_EXCEEDED);
-    return;
+    return 1;
   }
   decrementTtl(at);
-  packets++;
-  bytes += total;
-  coalesce(at, total);
+  const record = coalesce(at, total);
+  const mayRepeat = record !== 0 && total === length;
+  const count = mayRepeat ? 1 + appendRepeats(record, at, total, left / total - 1) : 1;
+  packets += count;
+  bytes += count * total;
+  return count;
 }
 
 /**
@@ -146,11 +153,10 @@ export function takeIn(count: i32): i32 {
       load<u32>(control, 12) === UDP_GRO;
     const size = isGro ? load<i32>(control, 16) : length;
     let at = AREA_IN + ARENA + i * IN_BUFFER_BYTES;
-    for (let left = length; left > 0; left -= size) {
-      takeDatagram(at, min(left, size), name);
-      at += size;
-    }
-    if (length === 0) takeDatagram(at, 0, name);
+    const end = at + length;
+    // An empty message counts as one malformed datagram.
+    do at += size * takeDatagrams(at, min(end - at, size), end - at, name);
+    while (at < end);
   }
   clear(count);
   release();

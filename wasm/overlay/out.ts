@@ -1,7 +1,7 @@
 // The send path, from the TUN device to the socket, with segmentation of GSO packets.
 
 import { copyBlock } from "./blocks";
-import { copySum, fold, sum } from "./checksum";
+import { fold, sum, sumOf20Bytes, unfoldedSum } from "./checksum";
 import { countForwarded, drop } from "./counters";
 import { buildWriteIovecs, recentWrite, resetWrites } from "./device";
 import { queueIcmpError, resetIcmpErrors } from "./icmp";
@@ -26,7 +26,16 @@ import {
   TOO_BIG,
   TTL_EXCEEDED,
 } from "./layout";
-import { decrementTtl, hopsLeft, isV6, packetLength, TCP, UDP } from "./packet";
+import {
+  decrementTtl,
+  decrementTtl4,
+  hopsLeft,
+  isV6,
+  packetLength,
+  TCP,
+  UDP,
+  uint16At,
+} from "./packet";
 import { acquire, lookup4, lookup6, release } from "./routes";
 import {
   DATAGRAM_MAX,
@@ -90,9 +99,11 @@ function nameOf(hop: i32): i32 {
   return table + load<i32>(table, NEXT_HOPS) + hop * HOP_BYTES;
 }
 
-function reject(at: i32, length: i32, reason: i32): void {
+function reject(at: i32, length: i32, reason: i32): bool {
   drop(AREA_OUT, reason, 1);
   queueIcmpError(at, length, reason);
+  next = end;
+  return false;
 }
 
 /** Whether routers may fragment the packet. */
@@ -157,6 +168,17 @@ function saveHeaders(at: i32): void {
   inner += ((udp ? UDP : TCP) << 8) + sum(from, headerLength - transport);
 }
 
+/** Copies the template in whole blocks. The shortest headers take two. */
+function copyHeaders(to: i32): void {
+  copyBlock(to, HEADERS);
+  copyBlock(to + 16, HEADERS + 16);
+  if (headerLength <= 32) return;
+  copyBlock(to + 32, HEADERS + 32);
+  if (headerLength <= 48) return;
+  copyBlock(to + 48, HEADERS + 48);
+  for (let i = 64; i < headerLength; i += 16) copyBlock(to + i, HEADERS + i);
+}
+
 /**
  * Writes as many segments as fit, back to back. Checksums use known values, because reading fresh
  * stores back in another width stalls the CPU for as long as half a packet takes.
@@ -169,7 +191,7 @@ function segmentPacket(): void {
   let at = SEGMENT_AREA;
   while (next < end && at + headerLength + 16 <= next && hasCapacity()) {
     const length = min(size, end - next);
-    for (let i = 0; i < headerLength; i += 16) copyBlock(at + i, HEADERS + i);
+    copyHeaders(at);
     if (v6) store<u16>(at, bswap<u16>(<u16>(headerLength - 40 + length)), 4);
     else {
       const total = bswap<u16>(<u16>(headerLength + length));
@@ -181,7 +203,9 @@ function segmentPacket(): void {
     }
     const from = at + transport;
     const rest = bswap<u16>(<u16>(headerLength - transport + length));
-    let added = inner + rest + copySum(at + headerLength, next, length);
+    let added = inner + rest + unfoldedSum(next, length);
+    // The C library's vectors are wider than WebAssembly's, so this beats copying while summing.
+    memory.copy(at + headerLength, next, length);
     next += length;
     if (udp) {
       const check = ~fold(added + rest) & 0xffff;
@@ -205,57 +229,95 @@ function segmentPacket(): void {
 }
 
 /**
+ * Chooses the packet's next hop and decrements its TTL. Returns false if it is rejected.
+ * @param largest the size of its largest datagram
+ */
+function forward(at: i32, total: i32, largest: i32): bool {
+  hop = route(at);
+  if (hop < 0) return reject(at, total, NO_ROUTE);
+  if (hopsLeft(at) <= 1) return reject(at, total, TTL_EXCEEDED);
+  if (largest > DATAGRAM_MAX) return reject(at, total, TOO_BIG);
+  if (largest > load<i32>(MTU) && !mayFragment(at)) return reject(at, total, TOO_BIG);
+  decrementTtl(at);
+  return true;
+}
+
+/** Returns false if the packet is dropped. */
+function takeGso(at: i32, total: i32, header: i32): bool {
+  if (!parseGso(at, total, header)) {
+    drop(AREA_OUT, MALFORMED, 1);
+    return false;
+  }
+  if (!forward(at, total, headerLength + size)) return false;
+  saveHeaders(at);
+  // Earlier packets occupy the space for the segments, and must be sent first.
+  if (!stacked) segmentPacket();
+  return true;
+}
+
+/** @param header the packet's virtio-net header, or 0 */
+function queueSingle(at: i32, total: i32, header: i32): void {
+  if (
+    header !== 0 &&
+    (load<u8>(header) & NEEDS_CHECKSUM) !== 0 &&
+    !finishChecksum(at, total, load<u16>(header, 6), load<u16>(header, 8))
+  ) {
+    drop(AREA_OUT, MALFORMED, 1);
+    return;
+  }
+  countForwarded(AREA_OUT, 1, total);
+  datagram(nameOf(hop), at, total);
+  stacked = true;
+}
+
+/**
+ * Whether the packet is valid IPv4 without options, which `forward` would reject only for lack of a
+ * route. It has no branches: in the native build, each one that is passed costs a jump.
+ */
+function isOrdinary(at: i32, length: i32): bool {
+  const total = uint16At(at, 2);
+  const margins =
+    (total - 20) |
+    (length - total) |
+    (load<i32>(MTU) - total) |
+    (DATAGRAM_MAX - total) |
+    (<i32>load<u8>(at, 8) - 2);
+  return ((load<u8>(at) ^ 0x45) | (sumOf20Bytes(at) ^ 0xffff) | (margins >>> 31)) === 0;
+}
+
+/** Where to read the packet after the one that ends at `end`, or 0 if the batch is full. */
+function nextRead(end: i32): i32 {
+  // Most packets are short: the next one may follow close behind.
+  const after = ((end + 127) & ~63) - HEADER_BYTES;
+  return hasCapacity() && after <= AREA_OUT + ARENA + OUT_ARENA_BYTES - PACKET_BYTES_MAX
+    ? after
+    : 0;
+}
+
+/**
  * Processes a packet that was read to `at`, which is FIRST_OUT for a batch's first. Returns where
  * to read the next, or 0 if the messages must be sent first.
  */
 export function takeOut(at: i32, length: i32): i32 {
   if (table === 0) start();
-  const virtio = (load<u32>(OFFLOAD) & OFFLOAD_HEADER) !== 0;
-  const packet = virtio ? at + HEADER_BYTES : at;
-  const total = packetLength(packet, virtio ? length - HEADER_BYTES : length);
-  // Most packets are short: the next one may follow close behind.
-  const after = ((at + length + 127) & ~63) - HEADER_BYTES;
-  const again = after + PACKET_BYTES_MAX <= AREA_OUT + ARENA + OUT_ARENA_BYTES ? after : 0;
-  if (total < 0) {
-    drop(AREA_OUT, -1 - total, 1);
-    return again;
+  const skipped = (load<u32>(OFFLOAD) & OFFLOAD_HEADER) === 0 ? 0 : HEADER_BYTES;
+  const header = skipped === 0 ? 0 : at;
+  const packet = at + skipped;
+  const isGso = skipped !== 0 && load<u8>(at, 1) !== 0;
+  if (!isGso && isOrdinary(packet, length - skipped)) {
+    hop = lookup4(table, bswap<u32>(load<u32>(packet, 16)));
+    if (hop >= 0) {
+      decrementTtl4(packet);
+      queueSingle(packet, uint16At(packet, 2), header);
+      return nextRead(at + length);
+    }
   }
-  const segment = virtio && load<u8>(at, 1) !== 0;
-  if (segment && !parseGso(packet, total, at)) {
-    drop(AREA_OUT, MALFORMED, 1);
-    return again;
-  }
-  hop = route(packet);
-  const largest = segment ? headerLength + size : total;
-  let reason = -1;
-  if (hop < 0) reason = NO_ROUTE;
-  else if (hopsLeft(packet) <= 1) reason = TTL_EXCEEDED;
-  else if (largest > DATAGRAM_MAX || (largest > <i32>load<u32>(MTU) && !mayFragment(packet)))
-    reason = TOO_BIG;
-  if (reason >= 0) {
-    reject(packet, total, reason);
-    next = end;
-    return again;
-  }
-  decrementTtl(packet);
-  if (segment) {
-    saveHeaders(packet);
-    // Earlier packets occupy the space for the segments, and must be sent first.
-    if (!stacked) segmentPacket();
-    return 0;
-  }
-  if (
-    virtio &&
-    (load<u8>(at) & NEEDS_CHECKSUM) !== 0 &&
-    !finishChecksum(packet, total, load<u16>(at, 6), load<u16>(at, 8))
-  ) {
-    drop(AREA_OUT, MALFORMED, 1);
-    return again;
-  }
-  countForwarded(AREA_OUT, 1, total);
-  datagram(nameOf(hop), packet, total);
-  stacked = true;
-  return hasCapacity() ? again : 0;
+  const total = packetLength(packet, length - skipped);
+  if (total < 0) drop(AREA_OUT, -1 - total, 1);
+  else if (isGso) {
+    if (takeGso(packet, total, header)) return 0;
+  } else if (forward(packet, total, total)) queueSingle(packet, total, header);
+  return nextRead(at + length);
 }
 
 /**

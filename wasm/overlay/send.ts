@@ -164,19 +164,21 @@ function add(at: i32, length: i32): void {
 
 /** Compares contents, because a held-back message may outlive its routing table. */
 function sameHost(a: i32, b: i32): bool {
-  return a === b || (sameBlock(a, b) && sameBlock(a + 16, b + 16));
+  if (a === b) return true;
+  // This covers the address of IPv4.
+  if (load<u64>(a) !== load<u64>(b)) return false;
+  return sameBlock(a, b) && sameBlock(a + 16, b + 16);
+}
+
+function hasRoomFor(length: i32): bool {
+  // One test of three signs is cheaper than three comparisons.
+  return ((size - length) | (SEGMENTS_MAX - 1 - count) | (DATAGRAM_MAX - bytes - length)) >= 0;
 }
 
 /** Adds a datagram. @param name the next hop's sockaddr, in the table of routes */
 export function datagram(name: i32, at: i32, length: i32): void {
   datagrams++;
-  if (
-    open &&
-    sameHost(name, host) &&
-    length <= size &&
-    count < SEGMENTS_MAX &&
-    bytes + length <= DATAGRAM_MAX
-  ) {
+  if (open && sameHost(name, host) && hasRoomFor(length)) {
     if (count === 1) enableGso();
     count++;
     bytes += length;
