@@ -36,10 +36,13 @@ export function merge(type: MergeType, live: unknown, config: unknown): unknown 
 }
 
 function mergeMembers(live: Json, config: Json, typeOf: (key: string) => MergeType): Json {
-  const out: Json = { ...live };
+  let out = live;
   for (const key in config) {
-    const merged = merge(typeOf(key), Object.hasOwn(out, key) ? out[key] : undefined, config[key]);
-    if (merged !== undefined) setKey(out, key, merged);
+    const before = Object.hasOwn(live, key) ? live[key] : undefined;
+    const merged = merge(typeOf(key), before, config[key]);
+    if (merged === before) continue;
+    if (out === live) out = { ...live };
+    setKey(out, key, merged);
   }
   return out;
 }
@@ -96,7 +99,7 @@ function mergeLists(type: ListType | SetType, live: unknown[], config: unknown[]
       r++;
     } else if (key !== undefined && inConfig.has(key) && !done.has(key)) l++;
   }
-  return out;
+  return out.length === live.length && out.every((x, i) => x === live[i]) ? live : out;
 }
 
 /** Removes the set's paths from the object. A container that is left empty becomes null. */

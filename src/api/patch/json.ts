@@ -74,6 +74,26 @@ function parentOf(root: unknown, tokens: string[]): Container | undefined {
   return typeof node === "object" && node !== null ? (node as Container) : undefined;
 }
 
+/** Like `parentOf`, and first copies the containers on the way that are still the original's. */
+function writableParentOf(root: Document, tokens: string[]): Container | undefined {
+  if (!parentOf(root.value, tokens)) return undefined;
+  const writable = (value: unknown): Container => {
+    if (root.copies.has(value)) return value as Container;
+    const container = Array.isArray(value) ? [...value] : { ...(value as object) };
+    root.copies.add(container);
+    return container;
+  };
+  let node = writable(root.value);
+  root.value = node;
+  for (const token of tokens.slice(0, -1)) {
+    const next = writable(child(node, token));
+    if (Array.isArray(node)) node[index(token, node.length, false)!] = next;
+    else setKey(node, token, next);
+    node = next;
+  }
+  return node;
+}
+
 function child(node: unknown, token: string): unknown {
   if (Array.isArray(node)) {
     const i = index(token, node.length, false);
@@ -94,10 +114,10 @@ function index(token: string, length: number, insert: boolean): number | undefin
   return i < 0 || i > last ? undefined : i;
 }
 
-function add(root: { value: unknown }, path: string, value: unknown): void {
+function add(root: Document, path: string, value: unknown): void {
   const tokens = pointer(path);
   // Unlike RFC 6902, upstream lets only "replace" set the whole document.
-  const parent = path === "" ? undefined : parentOf(root.value, tokens);
+  const parent = path === "" ? undefined : writableParentOf(root, tokens);
   if (!parent)
     throw unprocessable(
       `add operation does not apply: doc is missing path: "${path}": missing value`,
@@ -113,9 +133,9 @@ function add(root: { value: unknown }, path: string, value: unknown): void {
   } else setKey(parent, key, value);
 }
 
-function remove(root: { value: unknown }, path: string, op: string): unknown {
+function remove(root: Document, path: string, op: string): unknown {
   const tokens = pointer(path);
-  const parent = parentOf(root.value, tokens);
+  const parent = writableParentOf(root, tokens);
   if (!parent)
     throw unprocessable(
       `${op} operation does not apply: doc is missing path: "${path}": missing value`,
@@ -138,7 +158,7 @@ function remove(root: { value: unknown }, path: string, op: string): unknown {
   return value;
 }
 
-function read(root: { value: unknown }, path: string): unknown {
+function read(root: Document, path: string): unknown {
   let node: unknown = root.value;
   for (const token of path === "" ? [] : pointer(path)) {
     node = child(node, token);
@@ -147,13 +167,13 @@ function read(root: { value: unknown }, path: string): unknown {
   return node;
 }
 
-function replace(root: { value: unknown }, path: string, value: unknown): void {
+function replace(root: Document, path: string, value: unknown): void {
   if (path === "") {
     root.value = value;
     return;
   }
   const tokens = pointer(path);
-  const parent = parentOf(root.value, tokens);
+  const parent = writableParentOf(root, tokens);
   if (!parent)
     throw unprocessable(
       `replace operation does not apply: doc is missing path: ${path}: missing value`,
@@ -170,7 +190,7 @@ function replace(root: { value: unknown }, path: string, value: unknown): void {
 }
 
 /** The value at an operation's `from` path. An absent member is null. */
-function sourceValue(root: { value: unknown }, o: Operation): unknown {
+function sourceValue(root: Document, o: Operation): unknown {
   if (typeof o.from !== "string") throw malformed(`${o.op} operation failed to decode from`);
   const value = read(root, o.from);
   if (value !== missing) return value;
@@ -185,6 +205,8 @@ interface Document {
   value: unknown;
   /** Bytes that copy operations have added. */
   copied: number;
+  /** The containers that may be changed. */
+  readonly copies: Set<unknown>;
 }
 
 function copySourceValue(root: Document, o: Operation): unknown {
@@ -219,9 +241,12 @@ const operations: Record<string, (root: Document, o: Operation) => void> = {
   },
 };
 
-/** The object after all operations. Neither argument is changed. Throws a PatchError. */
+/**
+ * The object after all operations. Neither argument is changed; the result shares what did not
+ * change. Throws a PatchError.
+ */
 export function applyJsonPatch(original: unknown, patch: unknown): unknown {
-  const root = { value: copy(original) as unknown, copied: 0 };
+  const root: Document = { value: original, copied: 0, copies: new Set() };
   const list = readOperations(patch);
   for (const o of list) {
     const run = Object.hasOwn(operations, o.op) ? operations[o.op] : undefined;
