@@ -3,8 +3,10 @@
 
 import { FOREVER, LARGEST_INT64 } from "../../platform/bigint-json.ts";
 
-const ESCAPES = /[<>&\u2028\u2029]/g;
-const escaped = (c: string) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
+const NEEDS_ESCAPES = /[<>&\u2028\u2029]/;
+const escapes = [..."<>&\u2028\u2029"].map(
+  (c) => [c, `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`] as const,
+);
 
 /** JavaScript orders integer keys before all others. */
 const isIndex = (key: string) => /^(0|[1-9]\d*)$/.test(key);
@@ -20,7 +22,8 @@ function serialize(value: unknown): string {
 }
 
 /** JSON text with the characters escaped that Go escapes and JavaScript does not. */
-export const goEscaped = (json: string): string => json.replace(ESCAPES, escaped);
+export const goEscaped = (json: string): string =>
+  NEEDS_ESCAPES.test(json) ? escapes.reduce((text, [c, as]) => text.replaceAll(c, as), json) : json;
 
 /**
  * Keeps the order of keys, but sorts objects that JavaScript has reordered because of integer keys.
