@@ -121,6 +121,28 @@ const ownMember = (holder: unknown, key: string | number): unknown =>
     ? (holder as Record<string | number, unknown>)[key]
     : undefined;
 
+/** Each level may compare a part again. */
+const MAX_SHARING_DEPTH = 6;
+
+/**
+ * A value whose parts are those of `previous` wherever the two are equal, in any order of keys.
+ * Changes neither of them.
+ */
+export function withEqualParts<T>(value: T, previous: unknown, depth = 0): T {
+  if (deepEqual(value, previous)) return previous as T;
+  if (depth === MAX_SHARING_DEPTH || !isComposite(value) || !isComposite(previous)) return value;
+  let result: Record<string, unknown> = value;
+  for (const key of Object.keys(value)) {
+    if (!isComposite(value[key])) continue;
+    const member = withEqualParts(value[key], ownMember(previous, key), depth + 1);
+    if (member === value[key]) continue;
+    if (result === value)
+      result = (Array.isArray(value) ? [...value] : { ...value }) as typeof result;
+    setKey(result, key, member);
+  }
+  return result as T;
+}
+
 /** The type of a writable copy of a frozen object. */
 export type Mutable<T> = T extends object ? { -readonly [K in keyof T]: Mutable<T[K]> } : T;
 

@@ -1,6 +1,8 @@
 // Computes an object's field set: the paths of all fields that are present in the object.
 
 import { isObject } from "../equal.ts";
+import { PartMemo } from "../known-parts.ts";
+import { memo } from "../memo.ts";
 import type {
   ListType,
   MapType,
@@ -9,66 +11,61 @@ import type {
   StructType,
   UntypedType,
 } from "../merge-type.ts";
-import { emptySet, type FieldSet, insert, isEmpty } from "./sets.ts";
+import { emptySet, type FieldSet, isEmpty, union } from "./sets.ts";
 import { listElementKey } from "./types.ts";
 
 type Json = Record<string, unknown>;
+type Node = Record<string, FieldSet>;
 
-const isEmptyValue = (v: unknown) => v === null || (isObject(v) && Object.keys(v).length === 0);
+const isEmptyValue = (v: unknown): boolean => v === null || (isObject(v) && isEmpty(v as FieldSet));
 
-class Walker {
-  readonly set: FieldSet = {};
-  readonly path: string[] = [];
+/** A new string would have to be hashed before it can be a key. */
+const fieldElement = memo((name) => `f:${name}`);
 
-  value(type: MergeType | undefined, v: unknown): void {
-    switch (type?.kind) {
-      case undefined:
-      case "leaf":
-        insert(this.set, this.path);
-        return;
-      case "untyped":
-        if (isObject(v)) this.#members(type, v);
-        else insert(this.set, this.path);
-        return;
-      case "struct":
-      case "map":
-        if (isObject(v)) this.#members(type, v);
-        return;
-      case "list":
-      case "set":
-        if (Array.isArray(v)) this.#elements(type, v);
-    }
-  }
-
-  #members(type: StructType | MapType | UntypedType, v: Json): void {
-    const depth = this.path.length;
-    for (const key in v) {
-      const member = v[key];
-      if (member === undefined) continue;
-      this.path[depth] = `f:${key}`;
-      this.value(type.kind === "struct" ? type.field(key) : type.element, member);
-      if (type.kind !== "struct" || type.isUndeclared?.(key) || isEmptyValue(member))
-        insert(this.set, this.path);
-      this.path.length = depth;
-    }
-  }
-
-  #elements(type: ListType | SetType, list: unknown[]): void {
-    const depth = this.path.length;
-    for (const [i, element] of list.entries()) {
-      this.path[depth] = listElementKey(type, element) ?? `i:${i}`;
-      if (type.kind === "list") this.value(type.element, element);
-      insert(this.set, this.path);
-      this.path.length = depth;
-    }
-  }
+/**
+ * The node of a value in a field set. Undefined if it has no paths.
+ * @param isMember whether the value's own path is in the set, even if it is no leaf
+ */
+function nodeOf(type: MergeType | undefined, v: unknown, isMember: boolean): FieldSet | undefined {
+  if (type === undefined || type.kind === "leaf" || (type.kind === "untyped" && !isObject(v)))
+    return emptySet;
+  const node: Node = isMember ? { ".": emptySet } : {};
+  const hasChildren =
+    type.kind === "list" || type.kind === "set"
+      ? Array.isArray(v) && addElements(node, type, v)
+      : isObject(v) && addMembers(node, type, v);
+  if (hasChildren) return node;
+  return isMember ? emptySet : undefined;
 }
 
-export function fieldSetOf(type: MergeType, object: unknown): FieldSet {
-  const walker = new Walker();
-  walker.value(type, object);
-  return walker.set;
+function addMembers(node: Node, type: StructType | MapType | UntypedType, v: Json): boolean {
+  let hasAdded = false;
+  for (const key in v) {
+    const member = v[key];
+    if (member === undefined) continue;
+    const child =
+      type.kind === "struct"
+        ? nodeOf(type.field(key), member, type.isUndeclared?.(key) || isEmptyValue(member))
+        : nodeOf(type.element, member, true);
+    if (!child) continue;
+    node[fieldElement(key)] = child;
+    hasAdded = true;
+  }
+  return hasAdded;
 }
+
+function addElements(node: Node, type: ListType | SetType, list: readonly unknown[]): boolean {
+  for (const [i, element] of list.entries()) {
+    const key = listElementKey(type, element) ?? `i:${i}`;
+    const child = type.kind === "list" ? nodeOf(type.element, element, true)! : emptySet;
+    const twin = node[key];
+    node[key] = twin ? union({ twin }, { twin: child }).twin! : child;
+  }
+  return list.length > 0;
+}
+
+export const fieldSetOf = (type: MergeType, object: unknown): FieldSet =>
+  nodeOf(type, object, false) ?? emptySet;
 
 /**
  * Adds the parent struct fields of each path: .spec.replicas also adds .spec (upstream's
@@ -97,6 +94,8 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
   return hasChildren ? out : set;
 }
 
+const fitsSchema = new PartMemo();
+
 /**
  * Adapts a set to a schema change: a manager of part of a value that is now atomic manages all of
  * it.
@@ -104,6 +103,7 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
 export function reconcileWithSchema(type: MergeType | undefined, set: FieldSet): FieldSet {
   if (type === undefined || type.kind === "untyped" || isEmpty(set)) return set;
   if (type.kind === "leaf") return emptySet;
+  if (fitsSchema.get(set, type)) return set;
   let changed: Record<string, FieldSet> | undefined;
   for (const key in set) {
     const child = reconcileWithSchema(childTypeOf(type, key), set[key]!);
@@ -111,6 +111,7 @@ export function reconcileWithSchema(type: MergeType | undefined, set: FieldSet):
     changed ??= { ...set };
     changed[key] = child;
   }
+  if (!changed) fitsSchema.set(set, type, true);
   return changed ?? set;
 }
 

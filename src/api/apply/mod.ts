@@ -359,7 +359,8 @@ function update(
   };
   const id = managerId(updater);
   const before = managers.get(id);
-  managers.set(id, before ? { ...updater, set: union(before.set, written) } : updater);
+  const added = before ? difference(written, before.set) : written;
+  managers.set(id, before ? { ...updater, set: union(before.set, added) } : updater);
   capManagers(managers);
 }
 
@@ -411,18 +412,23 @@ function applyConfiguration(
   const set = difference(configured, unownedPaths);
   const current = versioned(base, options);
   reconcile(managers, current, options);
-  const applier: Manager = {
+  const identity: Omit<Manager, "set"> = {
     manager: options.manager,
     operation: "Apply",
     apiVersion: options.apiVersion,
     subresource: options.subresource ?? "",
-    set,
   };
-  const id = managerId(applier);
+  const id = managerId(identity);
   const last = managers.get(id);
+  // The stored set is sorted and encoded already.
+  const applier: Manager = { ...identity, set: last && equalSets(last.set, set) ? last.set : set };
   managers.set(id, { ...applier, time: last?.time });
   const merged = merge(type, base, patch) as Json;
-  const object = last ? pruneUnapplied(merged, managers, last, configured, options) : merged;
+  const mayDropFields =
+    last && (last.set !== applier.set || last.apiVersion !== options.apiVersion);
+  const object = mayDropFields
+    ? pruneUnapplied(merged, managers, last, configured, options)
+    : merged;
 
   const comparison = compare(type, base, object);
   const changesFor = changesByVersion(current, object, changesIn(options, comparison), options);

@@ -8,6 +8,7 @@ import { parseJson } from "../codec/exact.ts";
 import { goJson } from "../codec/go-json.ts";
 import { isInterned } from "../codec/raw-json.ts";
 import { isObject } from "../equal.ts";
+import { PartMemo } from "../known-parts.ts";
 import { memo } from "../memo.ts";
 
 export interface FieldSet {
@@ -25,6 +26,7 @@ export function isEmpty(set: FieldSet): boolean {
 /** Caches the shared sets that were validated recently. */
 const validatedSets = new Set<object>();
 const MAX_CACHED_SETS = 2000;
+const validatedParts = new PartMemo();
 
 /** Stands for a path element of an unknown type, which a later version may have written. */
 const UNKNOWN_ELEMENT = "";
@@ -52,7 +54,7 @@ const canonicalElement = memo((element): string | null => {
 export function readFieldSet(value: unknown): FieldSet | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
   const given = value as FieldSet;
-  if (validatedSets.has(given)) return given;
+  if (validatedSets.has(given) || validatedParts.get(given)) return given;
   let set = given;
   for (const element in given) {
     const child = readFieldSet(given[element]);
@@ -67,6 +69,7 @@ export function readFieldSet(value: unknown): FieldSet | undefined {
   }
   if (validatedSets.size >= MAX_CACHED_SETS) validatedSets.clear();
   if (set === given && isInterned(given)) validatedSets.add(given);
+  else if (set === given) validatedParts.set(given, undefined, true);
   return set;
 }
 

@@ -2,6 +2,7 @@
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { isObject } from "../equal.ts";
+import { PartMemo } from "../known-parts.ts";
 import type { ListType, MergeType, Scalar, SetType } from "../merge-type.ts";
 import { goText } from "../patch/errors.ts";
 import { formatPath } from "./sets.ts";
@@ -56,6 +57,9 @@ const missingKey = (type: ListType | SetType, element: unknown): string | undefi
     ? type.keys.find((key) => element[key] === undefined && type.defaults[key] === undefined)
     : undefined;
 
+/** Parts that fit a type, if duplicates are allowed and one key is enough. */
+const fitsType = new PartMemo();
+
 class Validator {
   readonly #path: string[] = [];
   readonly #options: ValidateOptions;
@@ -67,6 +71,8 @@ class Validator {
   value(type: MergeType | undefined, value: unknown): void {
     if (type === undefined) this.#fail("field not declared in schema");
     if (value === null || type.kind === "untyped") return;
+    const isLenient = this.#options.allowDuplicates && !this.#options.requiresAllKeys;
+    if (isLenient && fitsType.get(value, type)) return;
     if (type.kind === "struct" || type.kind === "map") {
       if (!isObject(value)) this.#mismatch("map", value);
       for (const key in value)
@@ -82,6 +88,7 @@ class Validator {
         for (const [i, key] of keys.entries()) this.#validateChild(key, type.element, value[i]);
     } else if (type.underlying) this.value(type.underlying, value);
     else if (type.scalar && !matchesScalar(type.scalar, value)) this.#mismatch(type.scalar, value);
+    if (isLenient) fitsType.set(value, type, true);
   }
 
   #validateChild(element: string, type: MergeType | undefined, value: unknown): void {

@@ -5,6 +5,7 @@
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { Decoded, DecodeOptions } from "../decoded.ts";
 import { copy, setKey } from "../equal.ts";
+import { isKnownPart } from "../known-parts.ts";
 import { MAX_STRICT_ERRORS } from "../limits.ts";
 import type { FieldSchema, MessageSchema } from "../message-schema.ts";
 import { canonicalQuantity, roundedUpToMilli } from "../quantity.ts";
@@ -218,6 +219,9 @@ const raw: Decode = (_d, v) => {
   return copy(v);
 };
 
+/** Nothing changes a field set in place, so a large stored one needs no copy either. */
+const fieldSet: Decode = (d, v, f) => (isKnownPart(v) ? v : raw(d, v, f));
+
 const stringList: Decode = (d, v, f) => {
   if (!Array.isArray(v)) throw d.mismatch(kindOfValue(v), f.goType);
   return v.map((item) => {
@@ -308,13 +312,15 @@ function planField(owner: MessageSchema | undefined, f: FieldSchema): FieldPlan 
     shape,
     decode: f.any
       ? raw
-      : scalar
-        ? scalar.decode
-        : isResourceList(owner, f)
-          ? resourceQuantity
-          : customCodec
-            ? customCodec.decode
-            : message,
+      : f.json === "fieldsV1"
+        ? fieldSet
+        : scalar
+          ? scalar.decode
+          : isResourceList(owner, f)
+            ? resourceQuantity
+            : customCodec
+              ? customCodec.decode
+              : message,
     isText: shape === "one" && f.type === "string" && !f.any,
     absent: Absent.Omit,
     zero: undefined,

@@ -1,12 +1,14 @@
 // The order in which Go writes JSON keys: a struct's fields as declared, and a map's keys sorted.
 // The order is visible to clients that iterate over a map, or keep a part of a custom resource as
 // raw JSON and hash it.
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { isComposite, setKey } from "../equal.ts";
 import { isDeeperThan } from "../limits.ts";
 import type { KubeObject } from "../object.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "../schema.ts";
 import { goEscaped, goJson } from "./go-json.ts";
 import { objectJson } from "./object-json.ts";
+import { hasKnownParts, PartJson } from "./part-json.ts";
 
 type Json = Record<string, unknown>;
 
@@ -140,11 +142,55 @@ const structOf = (schema: MessageSchema): MessageSchema | undefined =>
 export const withGoKeyOrder = <T extends object>(schema: MessageSchema, object: T): T =>
   new Sorter().value(object, structOf(schema)) as T;
 
-/** Compact JSON with upstream's order of keys and its escapes. */
-export function responseJson(schema: MessageSchema, object: KubeObject): string {
+/** What `Sorter.value` is told about a value. Without a message, every object in it is a map. */
+type ValueType = Pick<FieldSchema, "message" | "map">;
+
+const anyMap: ValueType = {};
+/** Like any raw JSON, a field set keeps its order. */
+const fieldSet: ValueType = {
+  message: messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.FieldsV1"),
+};
+const structTypes = new WeakMap<MessageSchema, ValueType>();
+
+const typeOf = (message: MessageSchema | undefined): ValueType =>
+  message ? structTypes.getOrInsertComputed(message, () => ({ message })) : anyMap;
+
+function sortedJson<T>(
+  value: T,
+  { message, map }: ValueType,
+  write: (sorted: T) => string,
+): string {
   const sorter = new Sorter();
-  const sorted = sorter.value(object, structOf(schema)) as KubeObject;
+  const sorted = sorter.value(value, message, map || !message) as T;
   return sorter.hasDigitKey && !isDeeperThan(sorted, MAX_SORTED_DEPTH)
     ? goJson(sorted)
-    : goEscaped(objectJson(sorted));
+    : goEscaped(write(sorted));
+}
+
+function membersInOrder(
+  value: Json,
+  { message, map }: ValueType,
+): [string, ValueType][] | undefined {
+  if (message && message.json !== "OBJECT") return undefined;
+  const keys = Object.keys(value);
+  if (Array.isArray(value)) return keys.map((key) => [key, typeOf(message)]);
+  if (map || !message)
+    return keys.sort().map((key) => [key, key === "fieldsV1" ? fieldSet : typeOf(message)]);
+  const layout = layoutOf(message);
+  if (keys.some((key) => !layout.has(key))) return undefined;
+  return keys
+    .sort((a, b) => layout.get(a)!.rank - layout.get(b)!.rank)
+    .map((key) => [key, layout.get(key)!.field ?? anyMap]);
+}
+
+const byParts = new PartJson<ValueType>({
+  whole: (value, type) => sortedJson(value, type, stringifyJson),
+  members: membersInOrder,
+  key: goJson,
+});
+
+/** Compact JSON with upstream's order of keys and its escapes. */
+export function responseJson(schema: MessageSchema, object: KubeObject): string {
+  const type = typeOf(structOf(schema));
+  return hasKnownParts(object) ? byParts.write(object, type) : sortedJson(object, type, objectJson);
 }

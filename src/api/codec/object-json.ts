@@ -4,6 +4,7 @@
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { KubeObject } from "../object.ts";
+import { hasKnownParts, PartJson } from "./part-json.ts";
 import { fieldsJson } from "./raw-json.ts";
 
 /**
@@ -21,8 +22,15 @@ const isMetadataFirst = (object: object): boolean => {
   return false;
 };
 
+const byParts = new PartJson<undefined>({
+  whole: (value) => stringifyJson(value),
+  members: (value) => Object.keys(value).map((key) => [key, undefined]),
+  key: (name) => JSON.stringify(name),
+});
+
 /** Returns the same text as stringifyJson. */
 export function objectJson(object: KubeObject): string {
+  if (hasKnownParts(object)) return byParts.write(object, undefined);
   const managers = object.metadata?.managedFields;
   if (!managers?.length || !isMetadataFirst(object)) return stringifyJson(object);
   const fields: string[] = [];

@@ -3,6 +3,7 @@
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { deepFreeze, isObject, setKey } from "../equal.ts";
+import { PartMemo } from "../known-parts.ts";
 import { parseJson } from "./exact.ts";
 import { goJson } from "./go-json.ts";
 
@@ -213,11 +214,17 @@ export function fieldsJson(fields: object): string {
 /** Whether a value is interned, and therefore immutable. */
 export const isInterned = (value: unknown): boolean => textsOf(value) !== undefined;
 
+/** Stored field sets that are sorted, and too large to be interned. */
+const keptAsTheyAre = new PartMemo();
+
 /** Returns the value with the same content and sorted keys, interned unless it is too large. */
 export function internFieldSet<T extends object>(value: T): T {
-  if (isInterned(value)) return value;
+  if (isInterned(value) || keptAsTheyAre.get(value)) return value;
   const shared = internByText(value, fieldsJson(value));
-  return isInterned(shared) ? shared : sorted(shared);
+  if (isInterned(shared)) return shared;
+  const ordered = sorted(shared);
+  if (ordered === value) keptAsTheyAre.set(value, undefined, true);
+  return ordered;
 }
 
 /** Like `internFieldSet`, and faster for a value that was just parsed, and so has no cached part. */

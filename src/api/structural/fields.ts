@@ -1,6 +1,7 @@
 // Pruning and defaulting of custom resources.
 import { copy, isObject } from "../equal.ts";
 import type { JSONSchemaProps } from "../gen/apiextensions/v1.ts";
+import { PartMemo } from "../known-parts.ts";
 import { jsonSize, MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
 import { entityTooLarge } from "../status.ts";
 
@@ -21,6 +22,9 @@ export function fieldSchemaOf(
 
 export const itemsOf = (schema: JSONSchemaProps | undefined): JSONSchemaProps | undefined =>
   Array.isArray(schema?.items) ? undefined : schema?.items;
+
+/** Parts that pruning, dropping nulls and defaulting leave as they are, under their schema. */
+const normalized = new PartMemo();
 
 const child = (path: string, name: string) => (path === "" ? name : `${path}.${name}`);
 
@@ -56,7 +60,7 @@ function pruneValue(
 ): void {
   const preservesUnknown =
     isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
-  if (preservesUnknown && !schema) return;
+  if ((preservesUnknown && !schema) || normalized.get(value, schema)) return;
   if (Array.isArray(value))
     for (const [i, item] of value.entries())
       pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, preservesUnknown);
@@ -79,6 +83,7 @@ const isUnwantedNull = (value: Json | undefined, schema: JSONSchemaProps | undef
 
 /** Removes nulls from fields that are neither nullable nor defaulted. */
 export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): void {
+  if (!schema || normalized.get(value, schema)) return;
   if (Array.isArray(value)) for (const item of value) dropNulls(item, itemsOf(schema));
   else if (isObject(value))
     for (const name in value) {
@@ -116,7 +121,7 @@ function fill(
   schema: JSONSchemaProps | undefined,
   defaultOf: (schema: JSONSchemaProps) => Json,
 ): void {
-  if (!schema) return;
+  if (!schema || normalized.get(value, schema)) return;
   if (Array.isArray(value)) {
     const items = itemsOf(schema);
     value.forEach((item, i) => {
@@ -147,6 +152,10 @@ function fill(
 export const isNormalized = (object: Json, schema: JSONSchemaProps): boolean =>
   isValueNormalized(object, schema, false, true);
 
+/** Like `isNormalized`, for a value inside of an object. */
+export const isPartNormalized = (value: Json, schema: JSONSchemaProps | undefined): boolean =>
+  isValueNormalized(value, schema, false);
+
 function isValueNormalized(
   value: Json,
   schema: JSONSchemaProps | undefined,
@@ -154,6 +163,20 @@ function isValueNormalized(
   isResource = false,
 ): boolean {
   if (typeof value !== "object" || value === null) return !isUnwantedNull(value, schema);
+  if (isInPreservingList || isResource)
+    return areMembersNormalized(value, schema, isInPreservingList, isResource);
+  return (
+    normalized.get(value, schema) ??
+    (areMembersNormalized(value, schema, false, false) && normalized.set(value, schema, true))
+  );
+}
+
+function areMembersNormalized(
+  value: Extract<Json, object>,
+  schema: JSONSchemaProps | undefined,
+  isInPreservingList: boolean,
+  isResource: boolean,
+): boolean {
   const preservesUnknown =
     isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
   if (preservesUnknown && !schema) return true;

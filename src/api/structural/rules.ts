@@ -22,6 +22,7 @@ import {
 import { isObject } from "../equal.ts";
 import type { FeatureGates } from "../features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../gen/apiextensions/v1.ts";
+import { isInSlice, leaveSlice, PartMemo } from "../known-parts.ts";
 import type { FieldError } from "../status.ts";
 import { ErrorList, Errors } from "../validation/errors.ts";
 import { type CorrelatedOldValue, correlateOldItems, isUnchanged } from "./check.ts";
@@ -44,6 +45,8 @@ export interface CelRuleTree {
   readonly values?: CelRuleTree;
   readonly properties: ReadonlyMap<string, CelRuleTree>;
   readonly isRoot: boolean;
+  /** Whether a rule of the node or of a descendant reads the old value. */
+  readonly hasTransitions: boolean;
 }
 
 type RuleOptions = Pick<Environment, "isNew" | "version">;
@@ -75,6 +78,9 @@ export function compileRules(
     nodeRules,
     properties,
     isRoot,
+    hasTransitions:
+      nodeRules.some(({ compiled }) => usesOldSelf(compiled)) ||
+      [items, values, ...properties.values()].some((child) => child?.hasTransitions),
     ...(items && { items }),
     ...(values && { values }),
   };
@@ -118,7 +124,8 @@ export function checkRules(
 ): RuleResults {
   const [run, started] = [new RuleEvaluator(gates), performance.now()];
   try {
-    if (rules) run.check(object, rules, "", old === undefined ? undefined : { value: old }, false);
+    if (rules)
+      run.check(object, rules, "", old === undefined ? undefined : { value: old }, () => false);
   } catch (e) {
     if (!(e instanceof CostBudgetExhausted)) throw e;
   }
@@ -126,10 +133,20 @@ export function checkRules(
   return { errors: run.errors.list, warnings: run.warnings };
 }
 
+/**
+ * The cost of a part whose rules all held. Its transition rules, if it has any, ran with that same
+ * part as the old value.
+ */
+const heldUnchanged = new PartMemo<{ readonly cost: number; readonly gates: FeatureGates }>();
+
+/** What the rules may cost in one slice of a large object. */
+const SLICE_COST_LIMIT = 100_000;
+
 class RuleEvaluator {
   readonly errors: Errors;
   readonly warnings: string[] = [];
   #remainingBudget = PER_OBJECT_COST_BUDGET;
+  #costOfSlice = 0;
 
   constructor(gates: FeatureGates) {
     this.errors = new Errors(gates);
@@ -141,10 +158,37 @@ class RuleEvaluator {
     rules: CelRuleTree,
     at: string,
     before: CorrelatedOldValue | undefined,
-    unchanged: boolean,
+    unchanged: () => boolean,
   ): void {
     if (value === null) return;
-    const same = before ? isUnchanged(value, before, rules.schema) : unchanged;
+    if (rules.hasTransitions && value !== before?.value)
+      return this.#checkAll(value, rules, at, before, unchanged);
+    const { gates } = this.errors;
+    const held = heldUnchanged.get(value, rules);
+    // If the budget ends inside of the part, the error has to say where.
+    if (held?.gates === gates && held.cost <= this.#remainingBudget) {
+      this.#remainingBudget -= held.cost;
+      return;
+    }
+    const budget = this.#remainingBudget;
+    const failures = this.#failures;
+    this.#checkAll(value, rules, at, before, unchanged);
+    if (this.#failures === failures)
+      heldUnchanged.set(value, rules, { cost: budget - this.#remainingBudget, gates });
+  }
+
+  get #failures(): number {
+    return this.errors.list.length + this.warnings.length;
+  }
+
+  #checkAll(
+    value: Json,
+    rules: CelRuleTree,
+    at: string,
+    before: CorrelatedOldValue | undefined,
+    unchanged: () => boolean,
+  ): void {
+    const same = before ? lazy(() => isUnchanged(value, before, rules.schema)) : unchanged;
     this.#checkOwnRules(value, rules, at, before, same);
     if (Array.isArray(value)) {
       const found = before && correlateOldItems(rules.schema, before.value);
@@ -170,7 +214,7 @@ class RuleEvaluator {
     { nodeRules, schema, isRoot }: CelRuleTree,
     at: string,
     before: CorrelatedOldValue | undefined,
-    unchanged: boolean,
+    unchanged: () => boolean,
   ): void {
     if (nodeRules.length === 0) return;
     const field = at === "" ? "<nil>" : at;
@@ -201,6 +245,7 @@ class RuleEvaluator {
       const trimmed = rule.message?.trim() || rule.rule.trim();
       const result = this.#evaluate(compiled, variables, field, type, trimmed);
       if (result === true || result === undefined) continue;
+      leaveSlice();
       // As upstream, a message's oldSelf is never optional, and exists only if a rule of this node
       // uses it too.
       const messageVariables = bindVariables(
@@ -220,7 +265,7 @@ class RuleEvaluator {
         rule.reason,
       );
       // Ratcheting: an unchanged invalid value only causes a warning.
-      if (!isTransition && unchanged) this.warnings.push(`${found.field}: ${found.message}`);
+      if (!isTransition && unchanged()) this.warnings.push(`${found.field}: ${found.message}`);
       else this.errors.list.push(found);
     }
   }
@@ -239,15 +284,19 @@ class RuleEvaluator {
     rule: string,
   ): Value | undefined {
     const abortNotice = "no further validation rules will be run";
-    const meter = new CostTracker(PER_CALL_COST_LIMIT);
+    const meter = new CostTracker(
+      isInSlice() ? SLICE_COST_LIMIT - this.#costOfSlice : PER_CALL_COST_LIMIT,
+    );
     let result: Value | undefined;
     let error: Error | undefined;
     try {
       result = program(variables, meter);
     } catch (e) {
       if (!(e instanceof CelError || e instanceof CostExceeded)) throw e;
+      leaveSlice();
       error = e;
     }
+    this.#costOfSlice += meter.actualCost;
     if (meter.actualCost > this.#remainingBudget)
       this.#abortEvaluation(
         field,

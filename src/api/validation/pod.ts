@@ -2,6 +2,7 @@
 
 import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
+import { PartMemo } from "../known-parts.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import { type ContainerContext, validateContainer, validateProbesAndHooks } from "./container.ts";
 import { validateEphemeralContainers } from "./ephemeral.ts";
@@ -17,13 +18,17 @@ import { validateAffinity, validateTopologySpreadConstraints } from "./topology.
 import { validateVolumes } from "./volume.ts";
 import { validateWindows } from "./windows.ts";
 
-/** @param ephemeral the ephemeral containers, which only existing pods can have */
-export function validatePodSpec(
-  spec: core.PodSpec,
-  field: string,
-  errors: Errors,
-  ephemeral?: readonly core.EphemeralContainer[],
-): void {
+const validSpecs = new PartMemo();
+
+export function validatePodSpec(spec: core.PodSpec, field: string, errors: Errors): void {
+  if (validSpecs.get(spec, errors.gates)) return;
+  const found = errors.list.length;
+  checkPodSpec(spec, field, errors);
+  if (errors.list.length === found) validSpecs.set(spec, errors.gates, true);
+}
+
+function checkPodSpec(spec: core.PodSpec, field: string, errors: Errors): void {
+  const ephemeral = spec.ephemeralContainers;
   const context: ContainerContext = {
     volumes: validateVolumes(spec.volumes, `${field}.volumes`, errors),
     allVolumes: new Map(spec.volumes?.map((volume) => [volume.name, volume])),
@@ -146,6 +151,6 @@ export function validatePodTemplate(
       "ephemeral containers not allowed in pod template",
     );
   if (!t.spec) return errors.required(`${field}.spec.containers`);
-  validatePodSpec(t.spec, `${field}.spec`, errors, t.spec.ephemeralContainers);
+  validatePodSpec(t.spec, `${field}.spec`, errors);
   validateAnnotationsMatchFields(t.metadata?.annotations, t.spec, `${field}.spec`, errors);
 }

@@ -1,6 +1,7 @@
 // Estimates whether an object is too large to process on the main thread.
 import { isInterned } from "../../api/codec/raw-json.ts";
-import { isObject } from "../../api/equal.ts";
+import { isComposite, isObject } from "../../api/equal.ts";
+import { isKnownPart, PartMemo } from "../../api/known-parts.ts";
 
 /**
  * The weight of a typical pod is about 200. Even quadratic work on this much takes only
@@ -42,6 +43,8 @@ function weigh(value: unknown, budget: number, depth: number): number {
     left -= key.length >> 8;
     // Most members are strings, which need no call.
     if (typeof member === "string") left -= 1 + ((depth + 1) >> 4) + (member.length >> 8);
+    else if ((depth === 0 || key === "fieldsV1") && isKnownPart(member) && !isInterned(member))
+      left -= weightOfPart(member);
     else if (depth === 0 && isObject(member) && Object.isFrozen(member))
       left = weighFrozenMember(member, left);
     // Skip shared fieldsV1 sets. Their size is bounded, and walking them would be half of the work
@@ -49,6 +52,16 @@ function weigh(value: unknown, budget: number, depth: number): number {
     else if (key !== "fieldsV1" || !isInterned(member)) left = weigh(member, left, depth + 1);
   }
   return left;
+}
+
+const partWeights = new PartMemo<number>();
+
+/** The weight of a known part, up to one that is large. */
+function weightOfPart(part: unknown): number {
+  const budget = LARGE_WEIGHT * thresholdFactor;
+  return (
+    partWeights.get(part, budget) ?? partWeights.set(part, budget, budget - weigh(part, budget, 1))
+  );
 }
 
 /**
@@ -89,6 +102,21 @@ function weightOf(value: unknown): number {
  * microseconds.
  */
 export const isLarge = (value: unknown): boolean => weightOf(value) === Number.POSITIVE_INFINITY;
+
+function weighUnknown(value: unknown, budget: number, depth: number): number {
+  if (!isComposite(value)) return weigh(value, budget, depth);
+  let left = budget - 1 - (depth >> 4);
+  if (isKnownPart(value) || isInterned(value)) return left;
+  for (const key in value) {
+    if (left < 0) break;
+    left = weighUnknown(value[key], left - (key.length >> 8), depth + 1);
+  }
+  return left;
+}
+
+/** Like `isLarge`, without the known parts. */
+export const isLargeChange = (value: unknown): boolean =>
+  weighUnknown(value, LARGE_WEIGHT * thresholdFactor, 0) < 0;
 
 /** Like `isLarge`, and keeps the weight for the request's `isLargeWrite`. */
 export function isLargeRequestBody(body: unknown): boolean {

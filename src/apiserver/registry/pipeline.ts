@@ -3,6 +3,7 @@
 import { nextTurn } from "../../platform/time/timers.ts";
 import { isLargeWrite } from "../offload/weight.ts";
 import { dedupeOwnersAfterAdmission, dedupeOwnersBeforeAdmission } from "./owner-references.ts";
+import { shareUnchangedParts } from "./sharing.ts";
 import type { Write } from "./steps.ts";
 import * as steps from "./steps.ts";
 
@@ -73,6 +74,12 @@ export const pipeline: readonly Step[] = [
     name: "feature gates",
     description: "Drops the fields of disabled features.",
     run: steps.dropDisabledFields,
+  },
+  {
+    name: "sharing",
+    description:
+      "Replaces the unchanged parts with the stored ones, which later steps skip. These change only the metadata.",
+    run: shareUnchangedParts,
   },
   {
     name: "generation",

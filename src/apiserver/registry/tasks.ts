@@ -4,6 +4,7 @@
 import { jsonSerializer } from "../../api/codec/serializer.ts";
 import type { Features } from "../../api/features/gates.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
+import { inSlice, SliceEnd } from "../../api/known-parts.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import { type Status, StatusError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
@@ -13,7 +14,7 @@ import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { checkResultSize } from "../offload/outcome.ts";
 import { taskThread } from "../offload/thread.ts";
-import { isLarge, isLargeRequestBody } from "../offload/weight.ts";
+import { isLarge, isLargeChange, isLargeRequestBody } from "../offload/weight.ts";
 import { type Body, decodeBody, type RequestScope, unchangedSpec } from "./body.ts";
 import { validateWrite } from "./checks.ts";
 import { managedFieldsOf, serverSideApply } from "./managed.ts";
@@ -81,7 +82,10 @@ export type TaskResult = { readonly warnings: readonly string[] } & (
   | { readonly status: Status }
 );
 
-/** Runs a task: at once if its input is not `large`, otherwise in the worker. */
+/**
+ * Runs a task: at once if its input is not `large`, in slices if it is a small change to a custom
+ * resource, and otherwise in the worker.
+ */
 export function runTask<Name extends keyof Tasks>(
   name: Name,
   scope: Parameters<Tasks[Name]>[0],
@@ -91,9 +95,39 @@ export function runTask<Name extends keyof Tasks>(
   const run = tasks[name] as (scope: RequestScope, input: unknown) => ReturnType<Tasks[Name]>;
   // The worker knows only built-in kinds and kinds defined by a CRD. Kinds registered
   // programmatically stay on the main thread.
-  if (large && (scope.info.definition || kindOf(scope.info) === scope.info))
-    return inWorker(name, scope, input, () => run(scope, input)) as Promise<never>;
-  return run(scope, input);
+  if (!large || !(scope.info.definition || kindOf(scope.info) === scope.info))
+    return run(scope, input);
+  const offload = () => inWorker(name, scope, input, () => run(scope, input));
+  const isDivisible = scope.info.definition && !(name === "patch" && copies(input as Patch));
+  return (isDivisible ? inSlices(scope, input, run, offload) : offload()) as Promise<never>;
+}
+
+/** The largest object needs fewer, unless other requests make it forget its results. */
+const MAX_SLICES = 1000;
+
+/** Repeats a task until it ends within a slice. Each attempt skips the parts that are done. */
+async function inSlices(
+  scope: RequestScope,
+  input: unknown,
+  run: (scope: RequestScope, input: unknown) => unknown,
+  offload: () => Promise<unknown>,
+): Promise<unknown> {
+  for (let slice = 0; slice < MAX_SLICES && !isLargeChange(input); slice++) {
+    const warnings: string[] = [];
+    const context = { ...scope.context, warn: (text: string) => void warnings.push(text) };
+    try {
+      return inSlice(() => run({ ...scope, context }, input));
+    } catch (error) {
+      if (!(error instanceof SliceEnd)) throw error;
+      warnings.length = 0;
+      if (!error.canResume) break;
+    } finally {
+      for (const text of warnings) scope.context.warn?.(text);
+    }
+    await nextTurn();
+    scope.context.markActive?.();
+  }
+  return offload();
 }
 
 /**
@@ -160,6 +194,10 @@ export async function decodeStatusUpdate(
   return object;
 }
 
+/** A JSON patch's copy operations can make a small object large. */
+const copies = ({ type, body: { value } }: Patch): boolean =>
+  type === "json" && Array.isArray(value) && value.some((operation) => operation?.op === "copy");
+
 /**
  * Applies a patch of any type and returns the new object. Runs in the worker thread if the patch or
  * the object is large.
@@ -169,13 +207,7 @@ export function patch(
   scope: RequestScope,
   input: Patch,
 ): MutableObject | Promise<MutableObject> {
-  const { value } = input.body;
-  // JSON patch copy operations can make a small object large.
-  const copies =
-    input.type === "json" &&
-    Array.isArray(value) &&
-    value.some((operation) => operation?.op === "copy");
-  const large = copies || isLargeRequestBody(value) || isLarge(input.current);
+  const large = copies(input) || isLargeRequestBody(input.body.value) || isLarge(input.current);
   return withConversions(resources, scope.info, (conversions) =>
     runTask("patch", scope, { ...input, conversions }, large),
   );

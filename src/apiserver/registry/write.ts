@@ -4,6 +4,7 @@
 import { differsOnlyInManagerTimes } from "../../api/apply/mod.ts";
 import { copy, deepEqual } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
+import { learnParts } from "../../api/known-parts.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isUnchangedDefault, withoutDefaultsManager } from "../../api/rules/default-objects.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
@@ -283,6 +284,7 @@ async function tryUpdate(
         return { keep: true };
       }
       const old = (await inStrategyVersion(resource, current)) as Stored;
+      learnParts(old, current.storedBytes);
       const write: Write & { readonly old: Stored } = {
         registry,
         resource,
@@ -346,6 +348,7 @@ async function tryUpdate(
       // Conversion prunes a custom resource, which can undo the only change.
       if (converted !== next && equalsStored(converted, current.object)) return { keep: true };
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
+      learnParts(converted, current.storedBytes);
       return {
         put: converted,
         txnPart,
@@ -395,10 +398,9 @@ async function objectToMigrate(
   const { strategy, storage, watchCache } = resource;
   const isOutdated = await storage.isOutdated(watchCache, key);
   if (!strategy.versions && !isOutdated) return undefined;
-  const next = copy(
-    await convertForStorage(resource, served as MutableObject, gates),
-  ) as MutableObject;
-  if (!isOutdated && deepEqual(next, object)) return undefined;
+  const converted = await convertForStorage(resource, served as MutableObject, gates);
+  if (!isOutdated && deepEqual(converted, object)) return undefined;
+  const next = copy(converted) as MutableObject;
   delete next.metadata.resourceVersion;
   return next;
 }

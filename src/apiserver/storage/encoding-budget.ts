@@ -1,4 +1,5 @@
 // Limits the bytes of the encodings that the entries of all watch caches keep.
+import { forgetUnusedParts } from "../../api/known-parts.ts";
 import { MAX_ENCODING_BYTES } from "../../platform/history-limit.ts";
 
 /** The part of an `Entry` that a pool manages. */
@@ -91,5 +92,6 @@ export class EncodingBudget {
     this.#lastSweep = now;
     this.current.dropUnread();
     this.old.dropUnread();
+    forgetUnusedParts();
   }
 }

@@ -4,6 +4,9 @@ import type { MessageSchema } from "../../api/schema.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import type { Encoded, EncodingPool } from "./encoding-budget.ts";
 
+/** A smaller object is encoded again in less time than a weak reference costs. */
+const MIN_SHARED_RESPONSE_BYTES = 16 * 1024;
+
 /**
  * One revision of an object: parsed once, frozen and shared by all readers. It caches an encoding
  * per media type.
@@ -20,6 +23,8 @@ export class Entry<T extends KubeObject = KubeObject> implements Encoded {
   #converted: { by: object; entry: Entry } | undefined;
   /** Undefined outside a watch cache, where the encodings end with the request. */
   #pool: EncodingPool | undefined;
+  /** The entry of `forResponse`. Watchers usually ask for the same encoding a moment later. */
+  #response: WeakRef<Entry<T>> | undefined;
   wasRead = false;
   /** The size of its value in etcd, if a watch cache holds it. */
   storedBytes = 0;
@@ -37,7 +42,8 @@ export class Entry<T extends KubeObject = KubeObject> implements Encoded {
       this.wasRead = true;
       return this.#json;
     }
-    const bytes = Buffer.from(responseJson(schema, this.object));
+    const bytes =
+      this.#response?.deref()?.json(schema) ?? Buffer.from(responseJson(schema, this.object));
     this.#json = bytes;
     this.#pool?.add(this, bytes.length);
     return bytes;
@@ -53,7 +59,7 @@ export class Entry<T extends KubeObject = KubeObject> implements Encoded {
       this.wasRead = true;
       return cached;
     }
-    const bytes = encode(this.object);
+    const bytes = this.#response?.deref()?.encoded(format, encode) ?? encode(this.object);
     this.#encoded ??= new Map();
     this.#encoded.set(format, bytes);
     this.#pool?.add(this, bytes.length);
@@ -64,9 +70,10 @@ export class Entry<T extends KubeObject = KubeObject> implements Encoded {
    * An entry for a write's response, which avoids caching an encoding that only the writer reads.
    */
   get forResponse(): Entry<T> {
-    return this.#json || this.#encoded
-      ? this
-      : new Entry(this.key, this.revision, this.object, this.storedEntry);
+    if (this.#json || this.#encoded) return this;
+    const entry = new Entry(this.key, this.revision, this.object, this.storedEntry);
+    if (this.storedBytes >= MIN_SHARED_RESPONSE_BYTES) this.#response = new WeakRef(entry);
+    return entry;
   }
 
   /**

@@ -35,6 +35,7 @@ import { checkPreconditions } from "../registry/preconditions.ts";
 import { get, type ListResult, list } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { parseShard, type Shard } from "../registry/shards.ts";
+import { withCachedParts } from "../registry/sharing.ts";
 import { checkNamespace, nameMismatch } from "../registry/steps.ts";
 import { decode, decodeStatusUpdate, patch } from "../registry/tasks.ts";
 import {
@@ -379,13 +380,10 @@ export class Api {
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     const scope = this.#scope(info, context);
-    const object = await (target.subresource === "status"
-      ? decodeStatusUpdate(
-          scope,
-          body,
-          resource.watchCache.get(objectKey(target.namespace, target.name))?.object,
-        )
-      : decode(scope, body));
+    const cached = resource.watchCache.get(objectKey(target.namespace, target.name));
+    const object = await (target.subresource === "status" && !info.definition
+      ? decodeStatusUpdate(scope, body, cached?.object)
+      : decode(scope, withCachedParts(info, body, cached)));
     context.audit?.logRequestObject(info, object);
     checkAddress(resource, object, target);
     // 1.33 checks the UID before it notices that the object is missing.

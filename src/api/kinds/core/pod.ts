@@ -112,7 +112,8 @@ export const pod: Rules<core.Pod> = {
       validatePodAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
     if (subresource === "status") return validatePodStatusUpdate(p, old!, errors);
     validatePodOnlyVolumeRules(p, errors);
-    validatePodSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
+    // An update is not refused for the errors that the stored spec has too.
+    if (p === old || p.spec !== old?.spec) validatePodSpec(p.spec, "spec", errors);
     validateImages(p.spec, errors);
     validateEphemeralClaims(p, errors);
     if (p.spec.resourceClaims?.length && isMirrorPod(p))

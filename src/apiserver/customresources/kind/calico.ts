@@ -88,7 +88,10 @@ export function calicoWriteStrategy(definition: CustomResourceDefinition): Strat
   if (!isShared && group !== CALICO_V3_GROUP) return {};
   const prepare = (object: KubeObject, isNew: boolean): void => {
     if (isShared) object.metadata = unpackMetadata(object.metadata);
-    if (group === CALICO_V3_GROUP) setCalicoDefaults(names.kind, object, isNew);
+    if (group !== CALICO_V3_GROUP) return;
+    // Decoding shares the unchanged parts with the stored object.
+    if (object.spec) object.spec = copy(object.spec);
+    setCalicoDefaults(names.kind, object, isNew);
   };
   return {
     prepareCreate: (object) => prepare(object, true),

@@ -4,20 +4,13 @@ import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { fieldSchemaOf, itemsOf, type Json } from "../../../api/structural/fields.ts";
-import { someSchema } from "../definition/walk.ts";
-import { objectMeta } from "./shape.ts";
+import { embedsResources, objectMeta } from "./shape.ts";
 
 type Resource = { [name: string]: Json };
 
-const embedding = new WeakMap<JSONSchemaProps, boolean>();
-
 /** The embedded resources in a value, outer ones first. */
 function* embeddedIn(value: Json, schema: JSONSchemaProps | undefined): Generator<Resource> {
-  if (!schema || typeof value !== "object") return;
-  const embeds = embedding.getOrInsertComputed(schema, () =>
-    someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true),
-  );
-  if (!embeds) return;
+  if (typeof value !== "object" || !embedsResources(schema)) return;
   if (Array.isArray(value)) for (const item of value) yield* embeddedIn(item, itemsOf(schema));
   if (!isObject(value)) return;
   if (schema["x-kubernetes-embedded-resource"]) yield value;

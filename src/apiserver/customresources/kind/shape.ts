@@ -3,8 +3,9 @@
 import { mergeTypeOf } from "../../../api/apply/types.ts";
 import { DecodeError, decodeJson, rejectNonFinite } from "../../../api/codec/json.ts";
 import type { Decoded, DecodeOptions } from "../../../api/decoded.ts";
-import { copy, isObject } from "../../../api/equal.ts";
+import { isComposite, isObject, setKey } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { isKnownPart, leaveSlice, PartMemo } from "../../../api/known-parts.ts";
 import { MAX_STRICT_ERRORS, truncated } from "../../../api/limits.ts";
 import { type MergeType, type Scalar, type StructType, untyped } from "../../../api/merge-type.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../../api/schema.ts";
@@ -12,6 +13,7 @@ import { MAX_CAUSE_LENGTH } from "../../../api/status.ts";
 import {
   dropNulls,
   fieldSchemaOf,
+  isPartNormalized,
   itemsOf,
   type Json,
   prune,
@@ -36,18 +38,12 @@ export function buildMessageSchema(
   selectable: readonly string[] = [],
   getPublishedSchema: () => JSONSchemaProps | undefined = () => schema,
 ): MessageSchema {
-  let hasEmbeddedResources: boolean | undefined;
   // The schema is built on first use, because a cluster has many CRDs and uses few at a time.
   return new MessageSchema(name, () => ({
     kind: true,
     fields: [metadata],
     customShape: {
-      decode: (value: unknown, options: DecodeOptions) => {
-        hasEmbeddedResources ??=
-          schema !== undefined &&
-          someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
-        return decode(value, schema, hasEmbeddedResources, options);
-      },
+      decode: (value: unknown, options: DecodeOptions) => decode(value as Object, schema, options),
       mergeType: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
       openApiSchema: (dialect: 2 | 3) =>
         buildOpenApiSchema(getPublishedSchema(), dialect, selectable),
@@ -55,23 +51,61 @@ export function buildMessageSchema(
   }));
 }
 
-/** @param hasEmbeddedResources the schema has an embedded resource somewhere */
+const embedding = new WeakMap<JSONSchemaProps, boolean>();
+
+/** Whether a schema has an embedded resource somewhere. */
+export const embedsResources = (schema: JSONSchemaProps | undefined): schema is JSONSchemaProps =>
+  schema !== undefined &&
+  embedding.getOrInsertComputed(schema, () =>
+    someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true),
+  );
+
+/** The schema of an unknown field that is preserved. */
+const preserved: JSONSchemaProps = { "x-kubernetes-preserve-unknown-fields": true };
+
+/**
+ * A copy that decoding and defaulting may change. It shares the known parts that they would leave
+ * as they are.
+ */
+function copyToDecode(value: Json, schema: JSONSchemaProps | undefined, isRoot = false): Json {
+  if (!isComposite(value)) return value;
+  if (!isRoot && isKnownPart(value)) {
+    if (!embedsResources(schema) && isPartNormalized(value, schema)) return value;
+    leaveSlice();
+  }
+  const keepsUnknown =
+    schema?.["x-kubernetes-preserve-unknown-fields"] && schema.additionalProperties === undefined;
+  const unknown = keepsUnknown ? preserved : undefined;
+  if (Array.isArray(value))
+    return value.map((item) => copyToDecode(item, itemsOf(schema) ?? unknown));
+  const object: Object = {};
+  for (const name in value) {
+    const member = value[name]!;
+    // Decoding replaces the metadata with a copy.
+    const isMetadata = isRoot && name === "metadata";
+    setKey(
+      object,
+      name,
+      isMetadata ? member : copyToDecode(member, fieldSchemaOf(schema, name) ?? unknown),
+    );
+  }
+  return object;
+}
+
 function decode(
-  value: unknown,
+  value: Object,
   schema: JSONSchemaProps | undefined,
-  hasEmbeddedResources: boolean,
   { duplicates = [], skipPruning }: DecodeOptions,
 ): Decoded {
-  const object = copy(value) as Object;
-  rejectUnsafeIntegers(object, schema, "");
+  const object = copyToDecode(value, schema ?? preserved, true) as Object;
+  rejectUnsafeIntegers(object, schema);
   const unknownFields = [...decodeMeta(object, "")];
   if (schema) {
     if (!skipPruning) {
       unknownFields.push(...prune(object, schema).map(unknownField));
       dropNulls(object, schema);
     }
-    if (hasEmbeddedResources)
-      unknownFields.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
+    unknownFields.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
   }
   return { object, unknownFields, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
 }
@@ -79,37 +113,41 @@ function decode(
 const MAX_EXACT_INTEGER = Number.MAX_SAFE_INTEGER;
 const INT64_LIMIT = 2 ** 63;
 
-/** Throws a DecodeError for an integer that has already lost precision. */
-function rejectUnsafeIntegers(
+/** Whether an integer has already lost precision. Throws a DecodeError for NaN and infinities. */
+function isUnsafeInteger(value: number, schema: JSONSchemaProps | undefined): boolean {
+  rejectNonFinite(value);
+  const size = Math.abs(value);
+  return size > MAX_EXACT_INTEGER && size < INT64_LIMIT && schema?.type !== "number";
+}
+
+const hasSafeIntegers = new PartMemo();
+
+/** The path to the first unsafe integer, from the innermost step outwards. */
+function findUnsafeInteger(
   value: Json | undefined,
   schema: JSONSchemaProps | undefined,
-  at: string,
-): void {
-  if (typeof value === "number") {
-    rejectNonFinite(value);
-    const size = Math.abs(value);
-    if (
-      size <= MAX_EXACT_INTEGER ||
-      size >= INT64_LIMIT ||
-      !Number.isInteger(value) ||
-      schema?.type === "number"
-    )
-      return;
-    throw new DecodeError(
-      `number in field ${at} exceeds ${MAX_EXACT_INTEGER} and cannot be stored exactly; use a string`,
-    );
+): string[] | undefined {
+  if (typeof value === "number") return isUnsafeInteger(value, schema) ? [] : undefined;
+  if (!isComposite(value) || hasSafeIntegers.get(value, schema)) return undefined;
+  const isList = Array.isArray(value);
+  for (const key in value) {
+    const member = (value as Object)[key];
+    if (typeof member === "string") continue;
+    const path = findUnsafeInteger(member, isList ? itemsOf(schema) : fieldSchemaOf(schema, key));
+    if (!path) continue;
+    path.push(isList ? `[${key}]` : `.${key}`);
+    return path;
   }
-  if (Array.isArray(value))
-    for (const [i, item] of value.entries())
-      rejectUnsafeIntegers(item, itemsOf(schema), `${at}[${i}]`);
-  else if (isObject(value))
-    for (const name in value)
-      if (typeof value[name] !== "string")
-        rejectUnsafeIntegers(
-          value[name],
-          fieldSchemaOf(schema, name),
-          at === "" ? name : `${at}.${name}`,
-        );
+  hasSafeIntegers.set(value, schema, true);
+  return undefined;
+}
+
+function rejectUnsafeIntegers(object: Json, schema: JSONSchemaProps | undefined): void {
+  const field = findUnsafeInteger(object, schema)?.reverse().join("").slice(1);
+  if (field !== undefined)
+    throw new DecodeError(
+      `number in field ${field} exceeds ${MAX_EXACT_INTEGER} and cannot be stored exactly; use a string`,
+    );
 }
 
 const unknownField = (path: string) => `unknown field "${path}"`;
@@ -143,7 +181,7 @@ function decodeResource(value: Object, at: string): string[] {
 }
 
 function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: string): string[] {
-  if (!schema) return [];
+  if (!embedsResources(schema)) return [];
   if (Array.isArray(value))
     return value.flatMap((item, i) => decodeEmbedded(item, itemsOf(schema), `${at}[${i}]`));
   if (!isObject(value)) return [];

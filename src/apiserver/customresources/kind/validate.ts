@@ -5,6 +5,7 @@ import type {
   CustomResourceSubresourceScale,
   JSONSchemaProps,
 } from "../../../api/gen/apiextensions/v1.ts";
+import { leaveSlice } from "../../../api/known-parts.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { checkSchema } from "../../../api/structural/check.ts";
@@ -53,6 +54,7 @@ export function validateCustomResource(
   // report errors.
   const schemaToCheck =
     schema && passesFastValidation(value, schema, errors.gates) ? undefined : schema;
+  if (schemaToCheck) leaveSlice();
   if (schemaToCheck && subresource === "status") {
     const { status } = schemaToCheck.properties ?? {};
     if (status && value.status !== undefined)

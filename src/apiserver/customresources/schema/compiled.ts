@@ -7,6 +7,7 @@ import { runeCount } from "../../../api/cel/model/values.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { hasKnownMember, leaveSlice, PartMemo } from "../../../api/known-parts.ts";
 import { checkSchema } from "../../../api/structural/check.ts";
 import { itemsOf, type Json } from "../../../api/structural/fields.ts";
 import { enforcedFormat, hasFormat, isInRange, isInt64 } from "../../../api/structural/formats.ts";
@@ -36,6 +37,9 @@ export function passesFastValidation(
   return compiled.get(schema)!.accepts(value);
 }
 
+/** By the closure that accepted them, which stands for a schema and gates. */
+const acceptedParts = new PartMemo();
+
 /**
  * Each subschema is compiled on first use, because schemas are large and objects use little of
  * them.
@@ -44,7 +48,11 @@ const compileSchema: Compile = (schema, gates) => {
   let acceptsValue: Accepts | undefined;
   return (value) => {
     acceptsValue ??= compilerOf(schema)(schema, gates);
-    return acceptsValue(value) || (value === null && interpreted(schema, gates)(value));
+    if (value === null) return acceptsValue(value) || interpreted(schema, gates)(value);
+    return (
+      acceptedParts.get(value, acceptsValue) ??
+      (acceptsValue(value) && acceptedParts.set(value, acceptsValue, true))
+    );
   };
 };
 
@@ -67,6 +75,7 @@ function compilerOf(schema: JSONSchemaProps): Compile {
 }
 
 const interpreted: Compile = (schema, gates) => (value) => {
+  if (hasKnownMember(value)) leaveSlice();
   const errors = new Errors(gates);
   checkSchema(value, schema, errors);
   checkEmbedded(value, schema, errors, "");
