@@ -30,7 +30,7 @@ const hasRawJson = (schema: MessageSchema): boolean =>
   );
 
 function shareWith(object: MutableObject, old: Stored): void {
-  const members: Record<string, unknown> = object;
+  const members = object as object as Record<string, unknown>;
   for (const [name, before] of Object.entries(old))
     if (name !== "metadata" && Object.hasOwn(members, name))
       setKey(members, name, withEqualParts(members[name], before));

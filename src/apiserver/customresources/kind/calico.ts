@@ -86,7 +86,7 @@ export function calicoWriteStrategy(definition: CustomResourceDefinition): Strat
   const { group, names } = definition.spec;
   const isShared = sharesCalicoStorage(definition);
   if (!isShared && group !== CALICO_V3_GROUP) return {};
-  const prepare = (object: KubeObject, isNew: boolean): void => {
+  const prepare = (object: MutableObject, isNew: boolean): void => {
     if (isShared) object.metadata = unpackMetadata(object.metadata);
     if (group !== CALICO_V3_GROUP) return;
     // Decoding shares the unchanged parts with the stored object.
