@@ -1,5 +1,5 @@
 // The client on Bun's sockets, against a server of node:net that writes its responses itself.
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempDisposableSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
@@ -8,8 +8,12 @@ import { join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
 import { until } from "../../testing/until.ts";
+import { addHostAliases } from "../runtime/lookup.ts";
+import { runtime } from "../runtime/runtime.ts";
 import { serverChain } from "../tls/testing/shapes.ts";
+import { BunSocket } from "./bun-socket.ts";
 import { HttpClient } from "./client.ts";
+import type { Destination } from "./dial.ts";
 import type { FetchOptions } from "./request.ts";
 
 const { ca, cert, key, host: serverName } = serverChain("a plain leaf");
@@ -48,8 +52,7 @@ describe.each([...kinds])("over %s", (kind) => {
         if (chunk.at(-1) === 0) socket.write("HTTP/1.1 204 No Content\r\n\r\n");
       }),
     );
-    const body = Buffer.concat([large, Uint8Array.of(0)]);
-    for (let i = 0; i < 2; i++) {
+    for (const body of [Buffer.concat([large, Uint8Array.of(0)]), Buffer.of(0)]) {
       await server.fetch({ method: "PUT", body });
       expect(Buffer.concat(chunks.splice(0)).subarray(-body.length).equals(body)).toBe(true);
     }
@@ -114,4 +117,75 @@ test("a client certificate that cannot be used is named as the cause", async () 
   using server = await serve("TLS", () => {});
   const tls = { ca, serverName, cert, key: "none" };
   await expect(server.fetch({ tls })).rejects.toThrow("failed to parse the client certificate");
+});
+
+/** Starts an attempt whose socket the test opens itself. `calls` are those of that socket. */
+function startAttempt(destination: Destination, signal?: AbortSignal) {
+  using connect = spyOn(runtime, "connect").mockReturnValue(new Promise<never>(() => {}));
+  const dialed = BunSocket.dial(destination, signal);
+  const handler = connect.mock.calls[0]![1];
+  const calls: (string | symbol)[] = [];
+  const socket = new Proxy({}, { get: (_, name) => () => calls.push(name) }) as never;
+  return {
+    dialed,
+    calls,
+    open: () => handler.open!(socket),
+    close: () => handler.close!(socket),
+  };
+}
+
+const url = new URL("http://127.0.0.1");
+
+test.each<[Destination, string[]]>([
+  [{ url }, ["setNoDelay", "setKeepAlive"]],
+  [{ url, unix: "/socket" }, []],
+])("a connection to %j gets the options %j", async (destination, options) => {
+  const { dialed, calls, open } = startAttempt(destination);
+  open();
+  await dialed;
+  expect(calls).toEqual(options);
+});
+
+test("a connection that opens after the abort of its attempt is reset", async () => {
+  const abort = new AbortController();
+  const { dialed, calls, open } = startAttempt({ url }, abort.signal);
+  abort.abort("enough");
+  await expect(dialed).rejects.toBe("enough");
+  open();
+  expect(calls).toEqual(["terminate"]);
+});
+
+test("a close without a verdict on the handshake fails the attempt", async () => {
+  const { dialed, open, close } = startAttempt({ url: new URL("https://127.0.0.1"), tls: { ca } });
+  open();
+  close();
+  await expect(dialed).rejects.toThrow("closed during the TLS handshake");
+});
+
+test("a socket passes on `unref` and `ref`, and its reader ends without waiting for the close", async () => {
+  const { dialed, calls, open } = startAttempt({ url, unix: "/socket" });
+  open();
+  const socket = await dialed;
+  socket.unref();
+  socket.ref();
+  socket.destroy();
+  expect([calls, socket.reader.isQuiet]).toEqual([["unref", "ref", "close"], false]);
+});
+
+test("an attempt that is aborted during the lookup opens no connection", async () => {
+  using _ = addHostAliases([{ ip: "127.0.0.1", hostnames: ["a.test"] }]);
+  using connect = spyOn(runtime, "connect").mockReturnValue(new Promise<never>(() => {}));
+  const abort = new AbortController();
+  const dialed = BunSocket.dial({ url: new URL("http://a.test") }, abort.signal);
+  abort.abort("enough");
+  await expect(dialed).rejects.toBe("enough");
+  await turn();
+  expect(connect).not.toHaveBeenCalled();
+});
+
+test("a key without a certificate is ignored", async () => {
+  using server = await serve("TLS", (socket) =>
+    socket.once("data", () => socket.write("HTTP/1.1 204 No Content\r\n\r\n")),
+  );
+  expect((await server.fetch({ tls: { ca, serverName, cert: "", key: "none" } })).status).toBe(204);
 });
