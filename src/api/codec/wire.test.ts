@@ -74,3 +74,10 @@ test("concurrent writers do not share a buffer, and returned bytes are not overw
     "third",
   ]);
 });
+
+test.each([1, 1000])("a byte order mark before %d characters is a part of the string", (length) => {
+  const text = `\ufeff${"x".repeat(length)}`;
+  const writer = new ReverseWriter();
+  writer.string(text);
+  expect(new Reader(writer.finish()).string()).toBe(text);
+});

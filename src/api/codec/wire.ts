@@ -171,8 +171,6 @@ export class WireError extends Error {
   override name = "WireError";
 }
 
-const utf8 = new TextDecoder("utf-8", { fatal: false });
-
 /** Strings up to this size are interned in a direct-mapped cache. */
 const MAX_INTERNED_BYTES = 64;
 const SLOTS = 8192;
@@ -327,7 +325,6 @@ export class Reader {
     const offset = this.skipDelimited();
     const size = this.#offset - offset;
     const buffer = this.#buffer;
-    if (size >= 256) return utf8.decode(buffer.subarray(offset, offset + size));
     const text = buffer.toString("utf8", offset, offset + size);
     if (size > MAX_INTERNED_BYTES || size === 0) return text;
     const [first, middle, last] = [
