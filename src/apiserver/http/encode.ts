@@ -115,12 +115,22 @@ const prettyEncoder: Encoder = {
   },
 };
 
+/** Each `import()` resolves its path again, even if the module is loaded. */
+let protobufEncoder: Encoder | undefined;
+let cborEncoder: Encoder | undefined;
+
 /** Returns the encoder of a format, loading its code on first use. */
 export async function encoderOf(format: Format, pretty = false): Promise<Encoder> {
   if (format === "json" && !pretty) return jsonEncoder;
   if (format === "json") return prettyEncoder;
-  if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
-  if (format === "cbor") return (await import("./encode-cbor.ts")).cborEncoder;
+  if (format === "protobuf") {
+    protobufEncoder ??= (await import("./encode-protobuf.ts")).protobufEncoder;
+    return protobufEncoder;
+  }
+  if (format === "cbor") {
+    cborEncoder ??= (await import("./encode-cbor.ts")).cborEncoder;
+    return cborEncoder;
+  }
   const { yamlSerializer } = await import("../../api/codec/yaml.ts");
   // Errors and discovery are encoded synchronously, so they cannot use the YAML worker thread. Large or
   // deeply nested objects are written as JSON instead, which is valid YAML and a hundred times
