@@ -17,7 +17,7 @@ import {
 import { baselineExecutable } from "./baseline.ts";
 import { BuildLines, bothBuilds, type OwnBuild } from "./builds.ts";
 import { findPeer } from "./peers.ts";
-import { cpuSecondsOf, peakMemoryOf, settledMemory } from "./processes.ts";
+import { cpuSecondsOf, peakMemoryOf, settledCpuSeconds, settledMemory } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
 import { scratchDirectory } from "./tasks/task.ts";
 
@@ -74,7 +74,9 @@ async function measure(
   const before = cpuSecondsOf(pids);
   const { requests, perSecond, p99, busy } = await running.result;
   const ended = (await watchers?.result)?.ended;
-  const cpu = ((cpuSecondsOf(pids) - before) / requests) * 1000;
+  // Large writes leave compression and snapshots behind, which would count for the next row.
+  const after = watched ? await settledCpuSeconds(pids) : cpuSecondsOf(pids);
+  const cpu = ((after - before) / requests) * 1000;
   log(`  ${what}: ${perSecond.toFixed(1)}/s, p99 ${p99.toFixed(1)} ms, CPU ${cpu.toFixed(2)} ms`);
   if (ended) log(`${name} ended ${ended} watches, and so did less work: ${what}`);
   if (busy > 0.9) log(`the client is what is measured: ${name}, ${what}`);

@@ -61,6 +61,18 @@ export function cpuSecondsOf(pids: readonly number[]): number {
   return ticks / 100;
 }
 
+/** Their CPU time once it grows by less than a tenth of a core, or after ten seconds. */
+export async function settledCpuSeconds(pids: readonly number[]): Promise<number> {
+  let last = cpuSecondsOf(pids);
+  for (let i = 0, isBusy = true; i < 40 && isBusy; i++) {
+    await Bun.sleep(250);
+    const now = cpuSecondsOf(pids);
+    isBusy = now - last > 0.025;
+    last = now;
+  }
+  return last;
+}
+
 /** Polls every `pause` milliseconds until `condition` returns a value. */
 export async function until<T>(
   failure: string,
