@@ -2,6 +2,7 @@
 import { roundIntegers } from "../api/codec/exact.ts";
 import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
+import type { ListMeta } from "../api/gen/meta/v1.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { badRequest, isVersionTooLarge, StatusError } from "../api/status.ts";
 import { realClock, wait } from "../platform/time/clock.ts";
@@ -96,13 +97,18 @@ export class GrpcWebTransport implements ApiTransport, PodAccess {
   }
 
   async list<T = KubeObject>(target: Target, options: ListOptions = {}): Promise<KubeList<T>> {
-    const {
-      kind,
-      items = [],
-      ...metadata
-    } = await this.#call(methods.list, { ...options, ...locationOf(target) });
-    const objects = items.map((item) => this.#objectOf<T>(item));
-    return deepFreeze({ kind, apiVersion: apiVersion(target), metadata, items: objects });
+    const request = { ...options, ...locationOf(target) };
+    return this.#withRetries(async (signal) => {
+      const objects: T[] = [];
+      const fields: ListMeta & { kind?: string } = {};
+      const parts = this.#calls.unaryInParts(methods.list, request, signal);
+      for await (const { items = [], ...others } of parts) {
+        for (const item of items) objects.push(this.#objectOf<T>(item));
+        Object.assign(fields, others);
+      }
+      const { kind, ...metadata } = fields;
+      return deepFreeze({ kind, apiVersion: apiVersion(target), metadata, items: objects });
+    });
   }
 
   async create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
@@ -224,10 +230,14 @@ export class GrpcWebTransport implements ApiTransport, PodAccess {
   }
 
   #call<T>(method: Method<T>, request: object): Promise<T> {
+    return this.#withRetries((signal) => this.#calls.unary(method, request, signal));
+  }
+
+  #withRetries<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#deadlines.run(async (signal) => {
       for (let attempt = 0; ; attempt++) {
         try {
-          return await this.#calls.unary(method, request, signal);
+          return await call(signal);
         } catch (error) {
           this.#reportUnauthorized(error);
           await waitOrThrow(error, attempt, signal);

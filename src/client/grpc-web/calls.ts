@@ -8,6 +8,7 @@ import { errorOfTrailers } from "../../rpc/grpc/protocol.ts";
 import { Code } from "../../rpc/model/types.ts";
 import type { SendRequest } from "../model/requests.ts";
 import { messageOf } from "../model/requests.ts";
+import { MessageSplitter } from "./message-splitter.ts";
 import { type Method, status } from "./messages.ts";
 
 const GRPC_WEB = "application/grpc-web";
@@ -82,6 +83,29 @@ export class GrpcWebCalls {
       reader.end();
       if (!message) throw new Error("the response has no message");
       return message;
+    } catch (error) {
+      throw this.#described(method, error);
+    }
+  }
+
+  /**
+   * Like `unary`, but yields the response in parts as it arrives. Each has some of its fields, none
+   * of which may be of the type bytes.
+   */
+  async *unaryInParts<T>(
+    method: Method<T>,
+    request: object,
+    signal: AbortSignal,
+  ): AsyncGenerator<T> {
+    try {
+      const response = await this.#post(method, request, signal, false);
+      const splitter = new MessageSplitter();
+      for await (const chunk of streamChunks(response.body))
+        yield method.response.decode(splitter.push(chunk));
+      const reader = new ResponseReader(method, response.headers);
+      reader.push(splitter.otherFrames);
+      reader.end();
+      if (!splitter.isComplete) throw new Error("the response has no message");
     } catch (error) {
       throw this.#described(method, error);
     }

@@ -20,23 +20,26 @@ export class LongMessage {
     return Buffer.concat(this.#parts);
   }
 
-  /** Joins small parts, and splits large ones without a copy. */
+  /**
+   * Joins small parts, and splits large ones without a copy. A chunk is valid only until the next
+   * is taken.
+   */
   *chunks(): Generator<Uint8Array> {
-    const small: Uint8Array[] = [];
+    const joined = new Uint8Array(CHUNK_BYTES);
     let size = 0;
     for (const part of this.#parts) {
       if (size > 0 && size + part.length > CHUNK_BYTES) {
-        yield Buffer.concat(small.splice(0));
+        yield joined.subarray(0, size);
         size = 0;
       }
       if (part.length < CHUNK_BYTES) {
-        small.push(part);
+        joined.set(part, size);
         size += part.length;
         continue;
       }
       for (let at = 0; at < part.length; at += CHUNK_BYTES)
         yield part.subarray(at, at + CHUNK_BYTES);
     }
-    if (size > 0) yield Buffer.concat(small);
+    if (size > 0) yield joined.subarray(0, size);
   }
 }
