@@ -205,6 +205,7 @@ export class Sender {
 
   /** Drops what a stream has queued. */
   dropQueued(stream: Stream): void {
+    if (stream.queued === 0) return;
     stream.queue.length = 0;
     stream.queued = 0;
     this.#waiting.delete(stream);

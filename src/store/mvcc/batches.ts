@@ -27,15 +27,17 @@ export class BatchQueue {
   /** The versions that wait for a batch, oldest first. */
   readonly #waiting = new Set<Version>();
   #waitingBytes = 0;
-  /** The remaining versions of the current batch, in key order. */
-  #batch = new Set<Version>();
+  /** The remaining versions of the current batch, with the first key last. */
+  #batch: Version[] = [];
+  /** Versions that were deleted since the batch began. Its last version is never one of them. */
+  readonly #deleted = new Set<Version>();
 
   constructor(limits: BatchLimits) {
     this.#limits = limits;
   }
 
   get hasBlock(): boolean {
-    return this.#batch.size > 0 || this.#waitingBytes >= this.#limits.batchBytes;
+    return this.#batch.length > 0 || this.#waitingBytes >= this.#limits.batchBytes;
   }
 
   get isOverfull(): boolean {
@@ -50,28 +52,40 @@ export class BatchQueue {
   /** Does nothing if the version is not in the queue. */
   delete(version: Version): void {
     if (this.#waiting.delete(version)) this.#waitingBytes -= this.#sizeOf(version);
-    else this.#batch.delete(version);
+    else if (this.#batch.length > 0) {
+      this.#deleted.add(version);
+      this.#dropDeleted();
+    }
   }
 
   clear(): void {
     this.#waiting.clear();
-    this.#batch.clear();
+    this.#batch = [];
+    this.#deleted.clear();
     this.#waitingBytes = 0;
   }
 
   /** Removes the versions of the next block. Needs `hasBlock`. */
   takeBlock(): Version[] {
-    if (this.#batch.size === 0) this.#startBatch();
+    if (this.#batch.length === 0) this.#startBatch();
     const { blockBytes } = this.#limits;
     const taken: Version[] = [];
     let bytes = 0;
-    for (const version of this.#batch) {
-      if (bytes >= blockBytes || (bytes > 0 && version.valueLength > blockBytes)) break;
-      this.#batch.delete(version);
+    const batch = this.#batch;
+    while (batch.length > 0 && bytes < blockBytes) {
+      if (bytes > 0 && batch[batch.length - 1]!.valueLength > blockBytes) break;
+      const version = batch.pop()!;
       taken.push(version);
       bytes += this.#sizeOf(version);
+      if (this.#deleted.size > 0) this.#dropDeleted();
     }
     return taken;
+  }
+
+  #dropDeleted(): void {
+    const batch = this.#batch;
+    while (batch.length > 0 && this.#deleted.has(batch[batch.length - 1]!)) batch.pop();
+    if (batch.length === 0) this.#deleted.clear();
   }
 
   #startBatch(): void {
@@ -82,7 +96,7 @@ export class BatchQueue {
       this.delete(version);
       taken.push(version);
     }
-    this.#batch = new Set(taken.sort(byKey));
+    this.#batch = taken.sort(byKey).reverse();
   }
 
   #sizeOf(version: Version): number {

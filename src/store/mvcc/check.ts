@@ -32,23 +32,27 @@ export function checkDelete(r: DeleteRequest): void {
 /** @param maxOps the limit on comparisons, and on operations per branch */
 export function checkTxn(txn: TxnRequest, maxOps = MAX_TXN_OPS): void {
   checkShape(txn, maxOps);
-  // A single operation cannot collide with another.
-  for (const ops of [txn.success, txn.failure])
-    if (ops.length > 1 || ops[0]?.type === "txn") checkBranch(ops);
+  if (mayCollide(txn.success)) checkBranch(txn.success);
+  if (mayCollide(txn.failure)) checkBranch(txn.failure);
 }
+
+const mayCollide = (ops: readonly Op[]): boolean => ops.length > 1 || ops[0]?.type === "txn";
 
 function checkShape(txn: TxnRequest, maxOps: number): void {
   if (Math.max(txn.compare.length, txn.success.length, txn.failure.length) > maxOps)
     throw new Refused("too-many-ops");
   for (const c of txn.compare) if (c.key.length === 0) throw new Refused("empty-key");
-  for (const branch of [txn.success, txn.failure]) {
-    for (const op of branch) {
-      if (op.type === "range") checkRange(op);
-      else if (op.type === "put") checkPut(op);
-      else if (op.type === "delete") checkDelete(op);
-      else if (op.type === "txn") checkShape(op, maxOps - branch.length);
-      else throw new Refused("key-not-found");
-    }
+  checkOps(txn.success, maxOps);
+  checkOps(txn.failure, maxOps);
+}
+
+function checkOps(branch: readonly Op[], maxOps: number): void {
+  for (const op of branch) {
+    if (op.type === "range") checkRange(op);
+    else if (op.type === "put") checkPut(op);
+    else if (op.type === "delete") checkDelete(op);
+    else if (op.type === "txn") checkShape(op, maxOps - branch.length);
+    else throw new Refused("key-not-found");
   }
 }
 

@@ -35,9 +35,10 @@ interface Plan {
 
 /** @throws Refused, and then nothing has changed */
 export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
-  const put = asSinglePut(txn);
+  const succeeded = succeeds(context.mvcc, txn);
+  const put = succeeded ? onlyPutOf(txn.success) : undefined;
   if (put) return applyPut(context, put);
-  const plan = planOf(context.mvcc, txn);
+  const plan = planOf(context.mvcc, txn, succeeded);
   // etcd checks in this order.
   checkPuts(context, plan);
   checkRanges(context, plan);
@@ -45,16 +46,18 @@ export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
   return context.mvcc.write(() => runPlan(context.mvcc, plan));
 }
 
-/** Returns the put if the transaction runs nothing else, which is the common case. */
-export function asSinglePut({ compare, success }: TxnRequest): PutInPlace | undefined {
-  const put = success[0];
-  const only = success.length === 1 && compare.length === 0;
-  return only && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease
+/** Returns the put if the transaction runs nothing else. */
+export const asSinglePut = ({ compare, success }: TxnRequest): PutInPlace | undefined =>
+  compare.length === 0 ? onlyPutOf(success) : undefined;
+
+function onlyPutOf(ops: readonly Op[]): PutInPlace | undefined {
+  const put = ops[0];
+  return ops.length === 1 && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease
     ? put
     : undefined;
 }
 
-/** The fast path for a single put. */
+/** The fast path for a single put, which is what Kubernetes' creates and updates come to. */
 function applyPut({ mvcc, hasLease }: TxnContext, put: PutInPlace): MvccTxnResult {
   if (put.lease && !hasLease(put.lease)) throw new Refused("lease-not-found");
   const prevKv = mvcc.writePut(put.keyString, put.bytes, put.valueStart, put.valueEnd, put.lease);
@@ -68,9 +71,10 @@ function applyPut({ mvcc, hasLease }: TxnContext, put: PutInPlace): MvccTxnResul
 
 /** Whether a transaction only reads, whichever branch it takes. */
 export function isReadOnly(txn: TxnRequest): boolean {
-  const reads = (op: Op) => op.type === "range" || (op.type === "txn" && isReadOnly(op));
-  return txn.success.every(reads) && txn.failure.every(reads);
+  return txn.success.every(onlyReads) && txn.failure.every(onlyReads);
 }
+
+const onlyReads = (op: Op): boolean => op.type === "range" || (op.type === "txn" && isReadOnly(op));
 
 /** Whether a transaction has only serializable ranges, so that a member can serve it alone. */
 export function isSerializable(txn: TxnRequest): boolean {
@@ -86,13 +90,17 @@ export function hasPut(txn: TxnRequest): boolean {
   return txn.success.some(puts) || txn.failure.some(puts);
 }
 
-function planOf(mvcc: Mvcc, txn: TxnRequest): Plan {
-  const succeeded = txn.compare.every((c) => evaluateCompare(mvcc, c));
+function succeeds(mvcc: Mvcc, { compare }: TxnRequest): boolean {
+  for (const c of compare) if (!evaluateCompare(mvcc, c)) return false;
+  return true;
+}
+
+function planOf(mvcc: Mvcc, txn: TxnRequest, succeeded: boolean): Plan {
   const ops = succeeded ? txn.success : txn.failure;
   return {
     succeeded,
     ops,
-    nested: ops.map((op) => (op.type === "txn" ? planOf(mvcc, op) : undefined)),
+    nested: ops.map((op) => (op.type === "txn" ? planOf(mvcc, op, succeeds(mvcc, op)) : undefined)),
   };
 }
 

@@ -153,12 +153,18 @@ export function kvService(context: ServerContext) {
       const inPlace = readTxnRequest(rawRequest.entry, rawRequest.at);
       const txn = inPlace ?? txnOf(decodeRequest(TxnRequestSchema, bytes));
       checkTxn(txn, context.maxTxnOps);
-      if (!isReadOnly(txn))
-        return propose(
-          { type: "txn", authInfo: anonymous, ...txn, rawRequest: inPlace && rawRequest },
-          reply,
-          encodeTxn,
-        );
+      if (!isReadOnly(txn)) {
+        // A spread would take longer than decoding the transaction's put.
+        const command: Txn = {
+          type: "txn",
+          authInfo: anonymous,
+          compare: txn.compare,
+          success: txn.success,
+          failure: txn.failure,
+          rawRequest: inPlace && rawRequest,
+        };
+        return propose(command, reply, encodeTxn);
+      }
       afterReadBarrier(reply, isSerializable(txn), () => {
         requireAuthDisabled();
         return encodeTxn(member.state.read(txn));

@@ -111,21 +111,22 @@ function readDelete(r: Reader): DeleteOp {
   return op;
 }
 
+/** Most lists have one item, and a push to an empty array would allocate it a second time. */
+function append<T>(list: T[] | undefined, item: T): T[] {
+  if (!list) return [item];
+  list.push(item);
+  return list;
+}
+
 function readTxn(r: Reader): TxnRequest {
   let compare: Compare[] | undefined;
   let success: Op[] | undefined;
   let failure: Op[] | undefined;
   for (let field = r.nextField(); field !== 0; field = r.nextField()) {
-    if (field === 1) {
-      compare ??= [];
-      compare.push(readCompare(r.nested()));
-    } else if (field === 2) {
-      success ??= [];
-      success.push(readOp(r.nested()));
-    } else if (field === 3) {
-      failure ??= [];
-      failure.push(readOp(r.nested()));
-    } else leaveFastPath();
+    if (field === 1) compare = append(compare, readCompare(r.nested()));
+    else if (field === 2) success = append(success, readOp(r.nested()));
+    else if (field === 3) failure = append(failure, readOp(r.nested()));
+    else leaveFastPath();
   }
   return { compare: compare ?? empty, success: success ?? empty, failure: failure ?? empty };
 }
