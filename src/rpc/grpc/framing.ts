@@ -11,11 +11,14 @@ export function prefix(length: number, flags = 0): Uint8Array {
 }
 
 export interface FrameListener {
+  /** If above 0, each message comes in an array of its own, after this many spare bytes. */
+  readonly headroom?: number;
   /**
    * @param flags bit 0 means compressed. gRPC-Web and Connect define further bits
    * @param cost the flow control credit to return once the message is consumed
+   * @param start where the message begins in `data`, which is the headroom
    */
-  frame(flags: number, data: Uint8Array, cost: number): void;
+  frame(flags: number, data: Uint8Array, cost: number, start: number): void;
 }
 
 /** Splits a stream's data into messages, regardless of chunk boundaries. */
@@ -26,6 +29,8 @@ export class Deframer {
   #head: Uint8Array | undefined;
   #headLength = 0;
   #body: Uint8Array | undefined;
+  #bodyStart = 0;
+  /** The end of what has arrived in `#body`. */
   #bodyLength = 0;
 
   /** @param maxSize the maximum size of a message on the wire, in bytes */
@@ -50,10 +55,12 @@ export class Deframer {
       const from = at + PREFIX_SIZE;
       if (chunk.length - from < length) break;
       at = from + length;
+      const start = this.#listener.headroom ?? 0;
       this.#listener.frame(
         chunk[from - PREFIX_SIZE]!,
-        sliceMessage(chunk, from, at),
+        sliceMessage(chunk, from, at, start),
         PREFIX_SIZE + length,
+        start,
       );
     }
     return at < chunk.length ? this.#reassemble(chunk, at) : 0;
@@ -70,13 +77,15 @@ export class Deframer {
           head[this.#headLength++] = chunk[at++]!;
         if (this.#headLength < PREFIX_SIZE) return at - from;
         const length = this.#size(head, 0);
+        const start = this.#listener.headroom ?? 0;
+        this.#bodyStart = start;
         if (chunk.length - at >= length) {
           at += length;
-          this.#emit(sliceMessage(chunk, at - length, at), at - from);
+          this.#emit(sliceMessage(chunk, at - length, at, start), at - from);
           continue;
         }
-        this.#body = new Uint8Array(length);
-        this.#bodyLength = 0;
+        this.#body = new Uint8Array(start + length);
+        this.#bodyLength = start;
       }
       const body = this.#body!;
       const take = Math.min(body.length - this.#bodyLength, chunk.length - at);
@@ -98,12 +107,17 @@ export class Deframer {
 
   #emit(data: Uint8Array, cost: number): void {
     this.#headLength = 0;
-    this.#listener.frame(this.#head![0]!, data, cost);
+    this.#listener.frame(this.#head![0]!, data, cost, this.#bodyStart);
   }
 }
 
 /** Copies small messages, because a view would keep the whole chunk alive. */
-function sliceMessage(chunk: Uint8Array, from: number, to: number): Uint8Array {
+function sliceMessage(chunk: Uint8Array, from: number, to: number, headroom: number): Uint8Array {
+  if (headroom > 0) {
+    const message = new Uint8Array(headroom + to - from);
+    message.set(chunk.subarray(from, to), headroom);
+    return message;
+  }
   return (to - from) * 2 < chunk.buffer.byteLength
     ? copyBytes(chunk, from, to)
     : chunk.subarray(from, to);

@@ -114,13 +114,16 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
     else this.#call.requestsEnd();
   }
 
-  // This method implements FrameListener.
+  // These two implement FrameListener.
 
-  frame(flags: number, data: Uint8Array, cost: number): void {
-    this.#call.message(
-      flags & 1 ? decompress(data, this.#head.encoding, this.#options.maxReceiveSize) : data,
-      cost,
-    );
+  get headroom(): number {
+    return this.#call.headroom;
+  }
+
+  frame(flags: number, data: Uint8Array, cost: number, start: number): void {
+    if (!(flags & 1)) return this.#call.message(data, cost, start);
+    const { maxReceiveSize } = this.#options;
+    this.#call.message(decompress(data.subarray(start), this.#head.encoding, maxReceiveSize), cost);
   }
 
   drain(): void {

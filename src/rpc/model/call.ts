@@ -136,12 +136,18 @@ export class Call implements HandlerContext, RawCall {
     return this.#finished;
   }
 
-  message(bytes: Uint8Array, cost: number): void {
+  /** The spare bytes that the handler would like before each request. See `RawListener`. */
+  get headroom(): number {
+    return this.#codec.binary ? (this.#raw?.headroom ?? 0) : 0;
+  }
+
+  /** @param start where the message begins in `bytes`: 0, or `headroom` */
+  message(bytes: Uint8Array, cost: number, start = 0): void {
     if (this.#finished) return;
     const { stats } = this.#bound;
     stats.received++;
-    stats.receivedBytes += bytes.length;
-    if (this.#raw) return this.#rawMessage(this.#raw, bytes, cost);
+    stats.receivedBytes += bytes.length - start;
+    if (this.#raw) return this.#rawMessage(this.#raw, bytes, cost, start);
     let request: Message;
     try {
       request = this.#codec.decode(this.#bound.method.input, bytes);
@@ -154,7 +160,7 @@ export class Call implements HandlerContext, RawCall {
     this.#request = request;
   }
 
-  #rawMessage(listener: RawListener, bytes: Uint8Array, cost: number): void {
+  #rawMessage(listener: RawListener, bytes: Uint8Array, cost: number, start: number): void {
     this.#sink.consume(cost);
     if (++this.#requests > 1 && !this.#isClientStreaming)
       return this.finish(tooManyRequestsError());
@@ -167,7 +173,7 @@ export class Call implements HandlerContext, RawCall {
         return this.finish(this.#unmarshalError(error));
       }
     }
-    this.#guarded(() => listener.message(request));
+    this.#guarded(() => listener.message(request, start));
   }
 
   #unmarshalError(error: unknown): RpcError {

@@ -32,6 +32,7 @@ const prepared = new PreparedMessage(
     create(SnapshotResponseSchema, { remainingBytes: 5n, blob: new Uint8Array(3000) }),
   ),
 );
+const starts: number[] = [];
 const canceled: RpcError[] = [];
 let onCanceled = () => {};
 
@@ -44,6 +45,11 @@ const services = [
         throw new RpcError(Code.InvalidArgument, "etcdserver: key is not provided");
       return toBinary(PutResponseSchema, create(PutResponseSchema, { prevKv: { key } }));
     }),
+    compact: rawReply((request, reply, start) => {
+      starts.push(start);
+      // Both messages have a varint in a field 1, though the response's is in its header.
+      reply.send(Uint8Array.of(0x0a, request.length - start, ...request.subarray(start)));
+    }, 7),
     range: rawUnary(() => {
       throw new Error("broken");
     }),
@@ -160,6 +166,15 @@ test("a reply can be synchronous, asynchronous or an error", async () => {
   expect(
     await failure(kv.deleteRange({ key: bytes("ab") }, { signal: AbortSignal.abort() })),
   ).toMatchObject({ code: Code.Canceled });
+});
+
+test("a request comes after the headroom that its method asks for, unless it was compressed", async () => {
+  for (const options of [{}, { compressFrom: 0 }]) {
+    using channel = connect(listener.address, options);
+    const { header } = await createClient(KV, channel).compact({ revision: 300n });
+    expect(header?.clusterId).toBe(300n);
+  }
+  expect(starts).toEqual([7, 0]);
 });
 
 test("a prepared message goes to any number of calls, compressed once", async () => {

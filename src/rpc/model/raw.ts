@@ -62,8 +62,16 @@ export interface RawCall extends HandlerContext {
 
 /** The events of a call to a raw method. */
 export interface RawListener {
-  /** Receives a request in binary protobuf, which it may retain. Throwing fails the call. */
-  message(request: Uint8Array): void;
+  /**
+   * Asks for this many spare bytes before each request, so that the listener can add a header
+   * without a copy. Only uncompressed gRPC provides them.
+   */
+  readonly headroom?: number;
+  /**
+   * Receives a request in binary protobuf, which it may retain. Throwing fails the call.
+   * @param start where the request begins: 0, or `headroom` in an array that the listener then owns
+   */
+  message(request: Uint8Array, start?: number): void;
   /** The client has half-closed. Throwing or rejecting fails the call. */
   requestsEnd?(): void | Promise<void>;
   /** Backpressure has ended after send() returned false. */
@@ -112,6 +120,9 @@ export interface Reply {
   fail(error: unknown): void;
 }
 
+/** @param start as for `RawListener.message` */
+export type ReplyHandler = (request: Uint8Array, reply: Reply, start: number) => void;
+
 /**
  * Like `rawUnary`, but `handle` responds through a callback instead of a promise. Throwing fails
  * the call.
@@ -120,25 +131,29 @@ export interface Reply {
  * service(KV, { put: rawReply((request, reply) => submit(request, (response) => reply.send(response))) });
  * ```
  */
-export const rawReply = (handle: (request: Uint8Array, reply: Reply) => void): RawMethod =>
-  new RawMethod((call) => new ReplyListener(call, handle));
+export const rawReply = (handle: ReplyHandler, headroom = 0): RawMethod =>
+  new RawMethod((call) => new ReplyListener(call, handle, headroom));
 
 class ReplyListener implements RawListener, Reply {
+  readonly headroom: number;
   readonly #call: RawCall;
-  readonly #handle: (request: Uint8Array, reply: Reply) => void;
+  readonly #handle: ReplyHandler;
   #request: Uint8Array | undefined;
+  #start = 0;
 
-  constructor(call: RawCall, handle: (request: Uint8Array, reply: Reply) => void) {
+  constructor(call: RawCall, handle: ReplyHandler, headroom: number) {
+    this.headroom = headroom;
     this.#call = call;
     this.#handle = handle;
   }
 
-  message(request: Uint8Array): void {
+  message(request: Uint8Array, start = 0): void {
     this.#request = request;
+    this.#start = start;
   }
 
   requestsEnd(): void {
-    this.#handle(this.#request!, this);
+    this.#handle(this.#request!, this, this.#start);
   }
 
   send(response: RawMessage): void {

@@ -10,7 +10,7 @@ export interface Service {
   readonly impl: Record<string, unknown>;
 }
 
-export { PreparedMessage, type Reply, raw, rawReply, rawUnary } from "./raw.ts";
+export { PreparedMessage, type Reply, type ReplyHandler, raw, rawReply, rawUnary } from "./raw.ts";
 
 /**
  * Pairs a service descriptor generated from proto/ with its implementation. The handlers' types are

@@ -277,20 +277,30 @@ function writeTexts(w: Writer, texts: readonly string[]): void {
   for (const text of texts) w.text(text);
 }
 
+type LoggedMessage = "PutRequest" | "TxnRequest";
+
+/** Where a request begins in its entry. A put needs no marker: it starts with its key's tag. */
+export const requestOffset = (message: LoggedMessage, headroom: number): number =>
+  message === "PutRequest" ? headroom : headroom + 1;
+
 /**
- * Copies a request into a log entry. The caller parses the request in place from that entry, so
- * values are copied only once.
+ * Makes a log entry of a request. The caller parses the request in place from that entry.
+ *
+ * @param start where the request begins in `bytes`: 0, or its `requestOffset`, which saves a copy
  */
-export function copyRequestToEntry(
-  message: "PutRequest" | "TxnRequest",
+export function requestToEntry(
+  message: LoggedMessage,
   bytes: Uint8Array,
   headroom: number,
+  start = 0,
 ): RawRequest & { at: number } {
-  // A put needs no marker, because it starts with its key's tag.
-  const at = message === "PutRequest" ? headroom : headroom + 1;
-  const entry = new Uint8Array(at + bytes.length);
+  const at = requestOffset(message, headroom);
+  let entry = bytes;
+  if (start === 0) {
+    entry = new Uint8Array(at + bytes.length);
+    entry.set(bytes, at);
+  }
   if (at > headroom) entry[headroom] = TXN_REQUEST;
-  entry.set(bytes, at);
   return { entry, headroom, at };
 }
 

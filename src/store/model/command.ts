@@ -11,7 +11,7 @@ export interface Alarm {
   kind: AlarmKind;
 }
 
-/** The client's original request, which is logged unchanged (`copyRequestToEntry` in codec.ts). */
+/** The client's original request, which is logged unchanged (`requestToEntry` in codec.ts). */
 export interface RawRequest {
   /** The log entry, with `headroom` bytes left free in front. */
   readonly entry: Uint8Array;

@@ -7,10 +7,10 @@ import {
   RangeRequestSchema,
   TxnRequestSchema,
 } from "../../rpc/gen/etcd/rpc_pb.ts";
-import { type Reply, rawReply, service } from "../../rpc/model/service.ts";
+import { type Reply, type ReplyHandler, rawReply, service } from "../../rpc/model/service.ts";
 import { anonymous } from "../auth/types.ts";
 import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
-import { copyRequestToEntry } from "../model/codec.ts";
+import { requestOffset, requestToEntry } from "../model/codec.ts";
 import type { Command, RawRequest } from "../model/command.ts";
 import type { ProposalCallbacks } from "../model/consensus.ts";
 import { rpcError, withRpcErrors } from "../model/rpc-errors.ts";
@@ -35,14 +35,24 @@ const empty: readonly never[] = [];
 type Encoder = (applied: MvccTxnResult) => Uint8Array;
 
 /** Creates a raw method that converts Refused to a gRPC status. */
-const rawMethod = (handle: (request: Uint8Array, reply: Reply) => void) =>
-  rawReply((request, reply) => {
+const rawMethod = (handle: ReplyHandler, headroom?: number) =>
+  rawReply((request, reply, start) => {
     try {
-      handle(request, reply);
+      handle(request, reply, start);
     } catch (error) {
       reply.fail(rpcError(error));
     }
-  });
+  }, headroom);
+
+/** Creates a raw method whose requests are received straight into their log entries. */
+const loggedMethod = (
+  message: "PutRequest" | "TxnRequest",
+  handle: (request: RawRequest & { at: number }, reply: Reply) => void,
+) =>
+  rawMethod(
+    (bytes, reply, start) => handle(requestToEntry(message, bytes, ENVELOPE_SIZE, start), reply),
+    requestOffset(message, ENVELOPE_SIZE),
+  );
 
 /** Sends a write's response as soon as it is applied. */
 class Write implements ProposalCallbacks<MvccTxnResult> {
@@ -128,11 +138,15 @@ export function kvService(context: ServerContext) {
 
     rangeStream: (request, call) => rangeStream(context, request, call),
 
-    put: rawMethod((bytes, reply) => {
-      const rawRequest = copyRequestToEntry("PutRequest", bytes, ENVELOPE_SIZE);
-      const inPlace = readPutRequest(rawRequest.entry, rawRequest.at);
+    put: loggedMethod("PutRequest", (rawRequest, reply) => {
+      const { entry, at } = rawRequest;
+      const inPlace = readPutRequest(entry, at);
       const op =
-        inPlace ?? (putOf(decodeRequest(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
+        inPlace ??
+        (putOf(decodeRequest(PutRequestSchema, entry.subarray(at))) as Extract<
+          Op,
+          { type: "put" }
+        >);
       checkPut(op);
       propose(singleOpTxn(op, inPlace && rawRequest), reply, encodePut);
     }),
@@ -148,10 +162,10 @@ export function kvService(context: ServerContext) {
       propose(singleOpTxn(op), reply, encodeDelete);
     }),
 
-    txn: rawMethod((bytes, reply) => {
-      const rawRequest = copyRequestToEntry("TxnRequest", bytes, ENVELOPE_SIZE);
-      const inPlace = readTxnRequest(rawRequest.entry, rawRequest.at);
-      const txn = inPlace ?? txnOf(decodeRequest(TxnRequestSchema, bytes));
+    txn: loggedMethod("TxnRequest", (rawRequest, reply) => {
+      const { entry, at } = rawRequest;
+      const inPlace = readTxnRequest(entry, at);
+      const txn = inPlace ?? txnOf(decodeRequest(TxnRequestSchema, entry.subarray(at)));
       checkTxn(txn, context.maxTxnOps);
       if (!isReadOnly(txn)) {
         // A spread would take longer than decoding the transaction's put.

@@ -21,7 +21,7 @@ import {
 } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { rounds } from "../../testing/seed.ts";
 import { anonymous } from "../auth/types.ts";
-import { copyRequestToEntry, decodeCommand, encodeCommand } from "../model/codec.ts";
+import { decodeCommand, encodeCommand, requestToEntry } from "../model/codec.ts";
 import type {
   Compare,
   Event,
@@ -323,7 +323,7 @@ test("a log entry that is the request itself decodes to the proposed operation",
       const read = readTxnRequest(request);
       const decode = (entry: Uint8Array) => decodeCommand(entry) as never as TxnRequest;
       if (read) {
-        const rawRequest = copyRequestToEntry("TxnRequest", request, 8);
+        const rawRequest = requestToEntry("TxnRequest", request, 8);
         const entry = encodeCommand(
           { type: "txn", authInfo: anonymous, ...read, rawRequest },
           headroom,
@@ -341,7 +341,7 @@ test("a log entry that is the request itself decodes to the proposed operation",
       const putRequest = toBinary(PutRequestSchema, create(PutRequestSchema, p));
       const op = readPutRequest(putRequest);
       if (op) {
-        const rawRequest = copyRequestToEntry("PutRequest", putRequest, 8);
+        const rawRequest = requestToEntry("PutRequest", putRequest, 8);
         const entry = encodeCommand(
           { type: "txn", authInfo: anonymous, compare: [], success: [op], failure: [], rawRequest },
           headroom,
