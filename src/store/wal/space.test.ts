@@ -167,6 +167,16 @@ test("the next segment is allocated with the first write, and filled once a quar
   expect([hasSpare(), disk.openFiles]).toEqual([false, []]);
 });
 
+test("the next segment is not filled while the frames are large, and is once they are small", async () => {
+  const { wal } = open(dir, { segmentBytes: 32 * MIB });
+  for (let i = 0; i < 9; i++) await grow(wal, MIB);
+  expect([hasSpare(), disk.openFiles.includes("spare.tmp")]).toEqual([true, false]);
+  for (let i = 0; i < 40 && !disk.openFiles.includes("spare.tmp"); i++) await grow(wal, KIB);
+  expect(disk.openFiles).toContain("spare.tmp");
+  wal.close();
+  await wal.idle();
+});
+
 test.each([{ segmentBytes: MIB - 1 }, { segmentBytes: MIB, unsafeNoFsync: true }])(
   "no segment is prepared with %p",
   async (options) => {

@@ -71,6 +71,11 @@ const FIRST_RESERVE = 256 * 1024;
 const MAX_RESERVE = 8 * 1024 * 1024;
 /** Smaller segments are not preallocated. */
 const MIN_SPARE_BYTES = 1024 * 1024;
+/**
+ * Filling the spare segment writes every byte twice, to make each sync faster. That does not pay
+ * while the average frame is larger than this.
+ */
+const MAX_FILLING_FRAME_BYTES = 128 * 1024;
 
 export class Wal {
   readonly identity: Identity;
@@ -94,6 +99,8 @@ export class Wal {
   #end: number;
   #reserved: number;
   #nextFrame: number;
+  /** The moving average of the frames' sizes. */
+  #averageFrameBytes = 0;
   #lastIndex: number;
   #removals: Promise<void> = Promise.resolve();
   #fatalError: WalError | undefined;
@@ -223,7 +230,9 @@ export class Wal {
     if (this.#usesFsync) this.#markEnd();
     if (!this.#usesFsync || this.#segmentBytes < MIN_SPARE_BYTES) return;
     this.#spare.allocate();
-    if (this.#end > this.#segmentBytes / 4) this.#spare.fill();
+    this.#averageFrameBytes += (bytes.length - this.#averageFrameBytes) / 32;
+    if (this.#end > this.#segmentBytes / 4 && this.#averageFrameBytes <= MAX_FILLING_FRAME_BYTES)
+      this.#spare.fill();
   }
 
   /**
