@@ -254,6 +254,8 @@ export class Reader {
 
   #varint(): number {
     const start = this.#offset;
+    // Most tags and lengths take one byte.
+    if (start < this.#end && this.source[start]! < 128) return this.source[this.#offset++]!;
     let value = 0;
     for (let factor = 1; factor < 2 ** 49; factor *= 128) {
       const byte = this.source[this.#advance(1)]!;
@@ -324,14 +326,14 @@ export class Reader {
   string(): string {
     const offset = this.skipDelimited();
     const size = this.#offset - offset;
+    // Go's encoder writes every unset string.
+    if (size === 0) return "";
     const buffer = this.#buffer;
     const text = buffer.toString("utf8", offset, offset + size);
-    if (size > MAX_INTERNED_BYTES || size === 0) return text;
-    const [first, middle, last] = [
-      buffer[offset]!,
-      buffer[offset + (size >> 1)]!,
-      buffer[offset + size - 1]!,
-    ];
+    if (size > MAX_INTERNED_BYTES) return text;
+    const first = buffer[offset]!;
+    const middle = buffer[offset + (size >> 1)]!;
+    const last = buffer[offset + size - 1]!;
     return internString(text, size * 523 + first * 31 + middle * 131 + last * 1031);
   }
 
