@@ -16,6 +16,8 @@ const PATH_PREFIX = "/kubun.cluster.v1.";
 const STATUS_TYPE = "k8s.io.apimachinery.pkg.apis.meta.v1.Status";
 const TRAILERS_FLAG = 0x80;
 const MAX_MESSAGE_BYTES = 2 ** 30;
+/** Keeps the buffer of a MessageSplitter small, however much arrives at once. */
+const PART_BYTES = 64 * 1024;
 
 export const statusErrorFrom = (decoded: Status): StatusError =>
   new StatusError({
@@ -101,7 +103,8 @@ export class GrpcWebCalls {
       const response = await this.#post(method, request, signal, false);
       const splitter = new MessageSplitter();
       for await (const chunk of streamChunks(response.body))
-        yield method.response.decode(splitter.push(chunk));
+        for (let at = 0; at < chunk.length; at += PART_BYTES)
+          yield method.response.decode(splitter.push(chunk.subarray(at, at + PART_BYTES)));
       const reader = new ResponseReader(method, response.headers);
       reader.push(splitter.otherFrames);
       reader.end();

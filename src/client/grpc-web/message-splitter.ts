@@ -52,7 +52,7 @@ export class MessageSplitter {
   #append(chunk: Uint8Array): void {
     const kept = this.#end - this.#start;
     if (kept + chunk.length > this.#buffer.length) {
-      const grown = new Uint8Array(2 * kept + chunk.length);
+      const grown = new Uint8Array(2 * (kept + chunk.length));
       grown.set(this.#buffer.subarray(this.#start, this.#end));
       this.#buffer = grown;
     } else if (this.#start > 0) this.#buffer.copyWithin(0, this.#start, this.#end);
