@@ -63,6 +63,18 @@ test("a large frozen part is read once for all objects that share it", () => {
   expect(reads).toBe(1);
 });
 
+test("a part that consists mostly of kept parts takes no room of its own", () => {
+  let reads = 0;
+  const spec = Object.freeze({
+    containers: deepFreeze([{ name: "a", env: variables(40, "a") }]),
+    get nodeName() {
+      return `read ${++reads}`;
+    },
+  });
+  for (let i = 0; i < 2; i++) encodeMessage(podSchema, { spec });
+  expect(reads).toBe(2);
+});
+
 test("a large part that is not frozen is encoded again after a change", () => {
   const env = variables(40, "a");
   const pod = Object.freeze({ spec: { containers: [{ name: "a", env }] } });
