@@ -9,4 +9,8 @@ const loaders: Readonly<Record<Format, () => Promise<Serializer>>> = {
   cbor: async () => (await import("./cbor.ts")).cborSerializer,
 };
 
-export const serializerOf = (format: Format): Promise<Serializer> => loaders[format]();
+/** Even for a module that is loaded, `import` resolves its path again. */
+const loaded = new Map<Format, Promise<Serializer>>();
+
+export const serializerOf = (format: Format): Promise<Serializer> =>
+  loaded.getOrInsertComputed(format, loaders[format]);

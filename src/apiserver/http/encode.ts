@@ -119,10 +119,15 @@ const prettyEncoder: Encoder = {
 let protobufEncoder: Encoder | undefined;
 let cborEncoder: Encoder | undefined;
 
+const encoders = new Map<Format, Promise<Encoder>>();
+
 /** Returns the encoder of a format, loading its code on first use. */
 export async function encoderOf(format: Format, pretty = false): Promise<Encoder> {
-  if (format === "json" && !pretty) return jsonEncoder;
-  if (format === "json") return prettyEncoder;
+  if (format === "json") return pretty ? prettyEncoder : jsonEncoder;
+  return encoders.getOrInsertComputed(format, loadEncoder);
+}
+
+async function loadEncoder(format: Format): Promise<Encoder> {
   if (format === "protobuf") {
     protobufEncoder ??= (await import("./encode-protobuf.ts")).protobufEncoder;
     return protobufEncoder;
