@@ -16,6 +16,7 @@ import {
   PartMemo,
   SliceEnd,
   setMinPartBytes,
+  spendOn,
 } from "./known-parts.ts";
 import { Errors } from "./validation/errors.ts";
 import { validatePodSpec } from "./validation/pod.ts";
@@ -49,6 +50,7 @@ test("a part that one slice cannot process is divided, or else is not known", ()
   expect([divisible, divisible[0]].map(isKnownPart)).toEqual([true, true]);
   const flat = learned({ flat: numbers(5001), other: largePart() });
   expect([flat, flat.flat, flat.other].map(isKnownPart)).toEqual([false, false, true]);
+  expect(isKnownPart(learned({ text: "x".repeat(2 ** 21) }))).toBe(false);
   const deep = learned(numbers(70).reduce<object>((inner) => ({ inner }), largePart()));
   expect(isKnownPart(deep)).toBe(false);
 });
@@ -95,6 +97,14 @@ test("a slice ends after about 5000 values, and keeps its results", () => {
   expect(inSlice(checkAll)).toBe("done");
   expect(() => inSlice(leaveSlice)).toThrow(expect.objectContaining({ canResume: false }));
   expect(leaveSlice).not.toThrow(SliceEnd);
+});
+
+test("work that no memo keeps leaves the slice if it is on many parts", () => {
+  const lists = learned(numbers(3).map(() => numbers(2000)));
+  const spending = (values: unknown[]) => () => inSlice(() => values.forEach(spendOn));
+  expect(spending(lists.slice(1))).not.toThrow();
+  for (const values of [lists, [lists]])
+    expect(spending(values)).toThrow(expect.objectContaining({ canResume: false }));
 });
 
 test("encodings are forgotten at their limit, and the other results stay", () => {

@@ -20,6 +20,8 @@ const FACT_OVERHEAD_BYTES = 64;
 const MAX_FACTS = 32;
 /** The values that one slice processes. A part with more of its own is never known. */
 const SLICE_VALUES = 5000;
+/** A long string counts as several values, because a pattern reads all of it. */
+const CHARACTERS_IN_VALUE = 256;
 const MAX_DEPTH = 64;
 
 interface Fact {
@@ -98,11 +100,17 @@ function add(value: object, ownValues: number): boolean {
   return true;
 }
 
+const lengthOf = (scalar: unknown): number => (typeof scalar === "string" ? scalar.length : 0);
+const extraValuesOf = (scalar: unknown): number =>
+  Math.floor(lengthOf(scalar) / CHARACTERS_IN_VALUE);
+
 /** Adds the size of a value to that of its parent. */
 function learn(value: unknown, parent: Size, depth: number): void {
   parent.ownValues++;
-  if (!isComposite(value)) parent.bytes += typeof value === "string" ? value.length + 16 : 16;
-  else if (parts.has(value)) parent.bytes += minPartBytes;
+  if (!isComposite(value)) {
+    parent.bytes += lengthOf(value) + 16;
+    parent.ownValues += extraValuesOf(value);
+  } else if (parts.has(value)) parent.bytes += minPartBytes;
   else if (depth > MAX_DEPTH) parent.ownValues = Number.POSITIVE_INFINITY;
   else {
     const size: Size = { bytes: 16, ownValues: 0, largestMember: 0 };
@@ -119,8 +127,10 @@ function learn(value: unknown, parent: Size, depth: number): void {
 /** Makes parts of the members of a long list or map, although each is small. */
 function divide(members: readonly unknown[], size: Size): void {
   if (members.length > SLICE_VALUES || size.ownValues === Number.POSITIVE_INFINITY) return;
-  const isDivided = members.every(
-    (member) => !isComposite(member) || parts.has(member) || add(member, size.largestMember),
+  const isDivided = members.every((member) =>
+    isComposite(member)
+      ? parts.has(member) || add(member, size.largestMember)
+      : extraValuesOf(member) === 0,
   );
   if (isDivided) size.ownValues = members.length;
 }
@@ -165,6 +175,13 @@ export const isInSlice = (): boolean => valuesLeft !== undefined;
 /** Call this before work on a whole object that no memo divides. */
 export function leaveSlice(): void {
   if (isInSlice()) throw new SliceEnd(false);
+}
+
+/** Call this before work on all of a value that no memo keeps. It leaves the slice if that is much. */
+export function spendOn(value: unknown): void {
+  if (valuesLeft === undefined) return;
+  valuesLeft -= partOf(value)?.ownValues ?? 0;
+  if (valuesLeft < 0 || hasKnownMember(value)) leaveSlice();
 }
 
 function resultIn(facts: readonly Fact[] | undefined, memo: object, under: unknown): unknown {

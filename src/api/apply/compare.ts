@@ -2,6 +2,7 @@
 // change to a shared object is cheap.
 import { parseInternedJson } from "../codec/raw-json.ts";
 import { deepEqual, isObject } from "../equal.ts";
+import { spendOn } from "../known-parts.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
 import { fieldSetText } from "./fieldset-text.ts";
 import { emptySet, type FieldSet, insert } from "./sets.ts";
@@ -64,6 +65,7 @@ class Walker implements Comparison {
 
   value(type: MergeType, a: unknown, b: unknown): void {
     if (a === b) return;
+    if (a === undefined || b === undefined) spendOn(a ?? b);
     if (a === undefined) return this.#add(type, b);
     const isLeaf = this.#descend(type, a, b);
     if (isLeaf) this.leaf(a, b);

@@ -4,6 +4,7 @@ import { decodeJson } from "../codec/json.ts";
 import { internFieldSet, parseInternedJson } from "../codec/raw-json.ts";
 import { deepEqual, deepFreeze } from "../equal.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
+import { leaveSlice } from "../known-parts.ts";
 import type { MergeType } from "../merge-type.ts";
 import type { MessageSchema } from "../schema.ts";
 import { isSecret } from "../secret-content.ts";
@@ -493,6 +494,7 @@ function pruneUnapplied(
   const version = versionOf(last, options);
   const set = recursiveDifference(last.set, resetSet(version.resetFields));
   if (version === options && isEmpty(difference(set, configured))) return merged;
+  leaveSlice();
   const managed = [
     { version: options, set: configured },
     ...managers.values().map((m) => ({ version: versionOf(m, options), set: m.set })),

@@ -84,13 +84,15 @@ export function parseInternedJson(text: string): unknown {
   return isFields(text) ? intern(text, value as object) : value;
 }
 
+const sortedParts = new PartMemo();
+
 /**
  * Sorts a field set's keys recursively, as Go does. The order matters because clients compare the
  * encoded bytes. Copies only the parts that are out of order.
  */
 function sorted<T>(value: T): T {
   // Any raw JSON can begin like a field set.
-  if (!isObject(value)) return value;
+  if (!isObject(value) || sortedParts.get(value)) return value;
   let result: Record<string, unknown> = value;
   let last = "";
   let isSorted = true;
@@ -102,6 +104,7 @@ function sorted<T>(value: T): T {
     if (result === value) result = { ...value };
     setKey(result, name, child);
   }
+  if (isSorted && result === value) sortedParts.set(value, undefined, true);
   return (isSorted ? result : Object.fromEntries(sortedEntries(result))) as T;
 }
 

@@ -12,7 +12,7 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer, isUtf8 } from "../../platform/buffer.ts";
 import { checkResultSize } from "./outcome.ts";
 import { taskThread } from "./thread.ts";
-import { isLargeBody } from "./weight.ts";
+import { isLargeBody, isLargeJson } from "./weight.ts";
 
 /**
  * YAML up to this size takes a few milliseconds, so it stays on the main thread. YAML is 100 times
@@ -86,9 +86,10 @@ function parseAnywhere(
   format: Format,
   user: string,
 ): DecodedObject | Promise<DecodedObject> {
-  if (format === "yaml" ? bytes.length <= INLINE_YAML_BYTES : !isLargeBody(bytes))
+  const isLarge = format === "json" ? isLargeJson : isLargeBody;
+  if (format === "yaml" ? bytes.length <= INLINE_YAML_BYTES : !isLarge(bytes))
     return parse(bytes, format);
-  const json = format === "yaml" && !isLargeBody(bytes) ? asPlainJson(bytes) : undefined;
+  const json = format === "yaml" && !isLargeJson(bytes) ? asPlainJson(bytes) : undefined;
   return json ?? inWorker(user, { codec: "parse", args: [bytes, format] });
 }
 

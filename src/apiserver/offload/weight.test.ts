@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { deepFreeze } from "../../api/equal.ts";
-import { isLarge, isLargeRequestBody, isLargeWrite } from "./weight.ts";
+import { isLarge, isLargeJson, isLargeRequestBody, isLargeWrite } from "./weight.ts";
 
 const part = (values: number): object => ({ items: new Array(values).fill(0) });
 
@@ -42,4 +42,14 @@ test("a body that a caller has enlarged and sends again is large", () => {
     expect(isLargeWrite({}, undefined, body, true)).toBe(expected);
     body.items = new Array(6000).fill(0);
   }
+});
+
+test.each([
+  ["short, with many values", new Array(60_000).fill(0), false],
+  ["a few long strings", new Array(10).fill("x".repeat(100_000)), false],
+  ["many numbers", new Array(16_000).fill(123_456_789), true],
+  ["many nested objects", new Array(5000).fill({ a: { b: ["x".repeat(20)] } }), true],
+  ["a very long string", "x".repeat(2 ** 20), true],
+])("whether JSON is large if it is %s", (_, value, expected) => {
+  expect(isLargeJson(Buffer.from(JSON.stringify(value)))).toBe(expected);
 });

@@ -2,14 +2,19 @@
 import { isInterned } from "../../api/codec/raw-json.ts";
 import { isComposite, isObject } from "../../api/equal.ts";
 import { isKnownPart, PartMemo } from "../../api/known-parts.ts";
+import { Buffer } from "../../platform/buffer.ts";
 
 /**
  * The weight of a typical pod is about 200. Even quadratic work on this much takes only
  * milliseconds.
  */
 const LARGE_WEIGHT = 5000;
+/** No step on a custom resource is quadratic, except for CEL rules, which have their own limit. */
+const LARGE_CHANGE_WEIGHT = 3 * LARGE_WEIGHT;
 /** A JSON, protobuf or CBOR body up to this size takes a few milliseconds to parse. */
 const LARGE_BODY_BYTES = 128 * 1024;
+/** So does JSON up to this size, if it has few values. */
+const LARGE_JSON_BYTES = 1024 * 1024;
 
 let thresholdFactor = 1;
 
@@ -24,6 +29,18 @@ export function scaleOffloadThresholds(factor: number): void {
 /** Whether a request body in a format other than YAML is too large to parse on the main thread. */
 export const isLargeBody = (bytes: Uint8Array): boolean =>
   bytes.length > LARGE_BODY_BYTES * thresholdFactor;
+
+/** Like `isLargeBody`. Each value but the first follows a comma or a bracket. */
+export function isLargeJson(bytes: Uint8Array): boolean {
+  if (!isLargeBody(bytes)) return false;
+  if (bytes.length > LARGE_JSON_BYTES * thresholdFactor) return true;
+  let valuesLeft = LARGE_CHANGE_WEIGHT * thresholdFactor;
+  for (const separator of Buffer.from(",[{")) {
+    let at = bytes.indexOf(separator);
+    for (; at >= 0 && valuesLeft >= 0; valuesLeft--) at = bytes.indexOf(separator, at + 1);
+  }
+  return valuesLeft < 0;
+}
 
 /**
  * Subtracts a value's weight from `budget`, stopping early once the result is negative. Deep
@@ -114,9 +131,9 @@ function weighUnknown(value: unknown, budget: number, depth: number): number {
   return left;
 }
 
-/** Like `isLarge`, without the known parts. */
+/** Like `isLarge` for a step on a custom resource, without the known parts. */
 export const isLargeChange = (value: unknown): boolean =>
-  weighUnknown(value, LARGE_WEIGHT * thresholdFactor, 0) < 0;
+  weighUnknown(value, LARGE_CHANGE_WEIGHT * thresholdFactor, 0) < 0;
 
 /** Like `isLarge`, and keeps the weight for the request's `isLargeWrite`. */
 export function isLargeRequestBody(body: unknown): boolean {
