@@ -217,3 +217,18 @@ test("a put that keeps the value of a key that its transaction has deleted write
   apply(txn([removeAll, put("a", "", { ignoreValue: true, ignoreLease: true })]));
   expect(contents()).toEqual(["a="]);
 });
+
+test.each(puts)("%s alone in its branch runs only if every comparison holds", (_name, put) => {
+  const mvcc = new Mvcc();
+  const apply = (request: TxnRequest) => applyTxn({ mvcc, hasLease: () => false }, request);
+  apply(txn([put("a", "1")]));
+  const failed = apply(txn([put("a", "2")], [get("a")], [exists("a"), exists("b")]));
+  expect(failed).toMatchObject({ succeeded: false, revision: 2, results: [{ type: "range" }] });
+  const done = apply(txn([put("a", "3", { prevKv: true })], [get("a")], [exists("a")]));
+  expect(done).toMatchObject({
+    succeeded: true,
+    revision: 3,
+    results: [{ type: "put", revision: 3, prevKv: { modRevision: 2 } }],
+  });
+  expect(show(mvcc.get("a")!)).toBe("a=3");
+});

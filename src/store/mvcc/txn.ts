@@ -46,10 +46,7 @@ export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
   return context.mvcc.write(() => runPlan(context.mvcc, plan));
 }
 
-/** Returns the put if the transaction runs nothing else. */
-export const asSinglePut = ({ compare, success }: TxnRequest): PutInPlace | undefined =>
-  compare.length === 0 ? onlyPutOf(success) : undefined;
-
+/** Returns the put if a branch runs nothing else, which is the common case. */
 function onlyPutOf(ops: readonly Op[]): PutInPlace | undefined {
   const put = ops[0];
   return ops.length === 1 && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease

@@ -54,12 +54,7 @@ export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, before 
 }
 
 /** Slicing-by-8. Reading whole words and one table halves the native build's time. */
-export function crc32cByTables(
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-  before: number,
-): number {
+function crc32cByTables(bytes: Uint8Array, start: number, end: number, before: number): number {
   const table: Int32Array = tables;
   const view: DataView = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const lastWords = (Math.min(end, bytes.length) - 8) | 0;
