@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { copy, deepEqual, deepFreeze, deepFreezeSharing } from "./equal.ts";
+import { copy, deepEqual, deepFreeze, deepFreezeSharing, withEqualParts } from "./equal.ts";
 
 test("absent and undefined members are equal, null and absent are not", () => {
   expect(deepEqual({ a: 1, b: undefined }, { a: 1 })).toBe(true);
@@ -102,4 +102,15 @@ test("deepFreezeSharing freezes the whole value and preserves its JSON", async (
     "b",
     "a",
   ]);
+});
+
+test("withEqualParts takes the equal parts of another value, and changes neither", () => {
+  const previous = deepFreeze({ same: { a: 1, b: [2] }, list: [{ x: 1 }, { x: 2 }], gone: {} });
+  const value = deepFreeze({ same: { b: [2], a: 1 }, list: [{ x: 1 }, { x: 3 }], added: {} });
+  const shared = withEqualParts(value, previous);
+  expect(shared).toEqual(value);
+  expect(shared.same).toBe(previous.same);
+  expect(shared.list[0]).toBe(previous.list[0]!);
+  expect(shared.list[1]).toBe(value.list[1]!);
+  expect(withEqualParts(value, { other: 1 })).toBe(value);
 });

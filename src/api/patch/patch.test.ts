@@ -229,3 +229,16 @@ test("a JSON patch's operation without a value sets null", () => {
     list: [1, null],
   });
 });
+
+test("a JSON patch shares what it leaves alone, and changes each alias of a part separately", () => {
+  const part = { list: [1] };
+  const original = { a: part, b: part, c: part };
+  const patched = applyJsonPatch(original, [
+    { op: "add", path: "/a/list/-", value: 2 },
+    { op: "move", from: "/b", path: "/d" },
+    { op: "remove", path: "/d/list/0" },
+  ]);
+  expect(patched).toEqual({ a: { list: [1, 2] }, c: part, d: { list: [] } });
+  expect((patched as typeof original).c).toBe(part);
+  expect(original).toEqual({ a: { list: [1] }, b: { list: [1] }, c: { list: [1] } });
+});
