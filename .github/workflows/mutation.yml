@@ -32,6 +32,7 @@ jobs:
           - probes
           - status
           - pruning
+          - parts
           - mounts
           - lock
           - migrations

@@ -258,6 +258,10 @@ export const areas: Readonly<Record<string, Area>> = {
       "src/backup/retention",
     ],
   },
+  parts: {
+    files: ["src/api/codec/part-json.ts", "src/api/known-parts.ts"],
+    tests: ["src/api/codec/part-json", "src/api/known-parts", "src/api/structural/known-rules"],
+  },
   mounts: {
     files: ["src/kubelet/volumes/manager.ts"],
     tests: ["src/kubelet/volumes/manager"],

@@ -16,6 +16,7 @@ import {
   PartMemo,
   SliceEnd,
   setMinPartBytes,
+  skipsUnchangedParts,
   spendOn,
 } from "./known-parts.ts";
 import { Errors } from "./validation/errors.ts";
@@ -53,6 +54,44 @@ test("a part that one slice cannot process is divided, or else is not known", ()
   expect(isKnownPart(learned({ text: "x".repeat(2 ** 21) }))).toBe(false);
   const deep = learned(numbers(70).reduce<object>((inner) => ({ inner }), largePart()));
   expect(isKnownPart(deep)).toBe(false);
+});
+
+test.each([
+  ["5000 values", numbers(5000), true],
+  ["5000 lists", numbers(5000).map((n) => [n]), true],
+  ["5001 lists", numbers(5001).map((n) => [n]), false],
+  ["many lists and a number", [0, ...numbers(3000).map((n) => [n])], true],
+  ["many lists and a very long one", [numbers(5001), ...numbers(3000).map((n) => [n])], false],
+  ["a few long lists", numbers(3).map(() => numbers(5001)), false],
+])("whether a list of %s is a part", (_, list, expected) => {
+  expect(isKnownPart(learned(list))).toBe(expected);
+});
+
+test("a value has a known member if any one is known", () => {
+  const part = learned(largePart());
+  expect([[1, part], { a: 1, part }].map(hasKnownMember)).toEqual([true, true]);
+  expect([[1, {}], { a: {} }, "text", null].some(hasKnownMember)).toBe(false);
+});
+
+test("nothing is known while skipping is off", () => {
+  expect(skipsUnchangedParts()).toBe(true);
+  setMinPartBytes(Number.POSITIVE_INFINITY);
+  expect(skipsUnchangedParts()).toBe(false);
+  expect(isKnownPart(learned(numbers(3000).map((n) => [n]))[0])).toBe(false);
+});
+
+test("a part keeps its last 32 results, and they count towards the limit", () => {
+  const [part, memo] = [learned(largePart()), new PartMemo()];
+  const before = knownBytes();
+  for (const schema of numbers(33)) memo.set(part, schema, true);
+  expect([memo.get(part, 0), memo.get(part, 1)]).toEqual([undefined, true]);
+  expect(knownBytes()).toBeGreaterThan(before);
+});
+
+test("one object cannot exceed the limit", () => {
+  setMinPartBytes(0);
+  learned(numbers(70).map(() => numbers(1000).map(() => ({}))));
+  expect(knownBytes()).toBe(MAX_KNOWN_BYTES);
 });
 
 test("a result holds only for its part, its function and what it ran under", () => {
@@ -102,6 +141,7 @@ test("a slice ends after about 5000 values, and keeps its results", () => {
 test("work that no memo keeps leaves the slice if it is on many parts", () => {
   const lists = learned(numbers(3).map(() => numbers(2000)));
   const spending = (values: unknown[]) => () => inSlice(() => values.forEach(spendOn));
+  expect(() => spendOn(lists)).not.toThrow();
   expect(spending(lists.slice(1))).not.toThrow();
   for (const values of [lists, [lists]])
     expect(spending(values)).toThrow(expect.objectContaining({ canResume: false }));

@@ -23,7 +23,7 @@ const { json } = fc.letrec<{ json: unknown }>((tie) => ({
   json: fc.oneof(
     { maxDepth: 4 },
     fc.oneof(text, fc.constantFrom(null, 1, 2n ** 60n, true)),
-    fc.array(tie("json"), { maxLength: 3 }),
+    fc.array(fc.option(tie("json"), { nil: undefined }), { maxLength: 3 }),
     fc.dictionary(key, fc.option(tie("json"), { nil: undefined }), plain),
   ),
 }));
@@ -61,19 +61,25 @@ test.each([
   await fc.assert(property, { numRuns: rounds(200) });
 });
 
-test("a part is read once for all versions that share it, and its text is counted once", () => {
-  let reads = 0;
-  const shared = {
-    get text() {
-      reads++;
-      return "x".repeat(100_000);
-    },
-  };
-  const versions = [1, 2, 3].map((n) => ({ metadata: {}, spec: { n, inner: { shared } } }));
-  for (const version of versions) learnParts(version, Number.POSITIVE_INFINITY);
-  objectJson(versions[0]!);
-  reads = 0;
-  for (const version of versions) objectJson(version);
-  expect(reads).toBe(0);
-  expect(knownBytes()).toBeWithin(200_000, 220_000);
-});
+test.each(["spec", "metadata"])(
+  "a part of the %s is read and counted once for all versions",
+  (member) => {
+    let reads = 0;
+    const shared = {
+      get text() {
+        reads++;
+        return "x".repeat(100_000);
+      },
+    };
+    const versions = [1, 2, 3].map((n) => ({
+      metadata: {},
+      [member]: { n, inner: { shared, own: "y".repeat(5000) } },
+    }));
+    for (const version of versions) learnParts(version, Number.POSITIVE_INFINITY);
+    objectJson(versions[0]!);
+    reads = 0;
+    for (const version of versions) objectJson(version);
+    expect(reads).toBe(0);
+    expect(knownBytes()).toBeWithin(230_000, 250_000);
+  },
+);

@@ -1,14 +1,15 @@
 // JSON of an object that is joined from the cached texts of its known parts.
 
-import { isComposite } from "../equal.ts";
 import { hasKnownMember, isKnownPart, PartEncodings } from "../known-parts.ts";
 import type { KubeObject } from "../object.ts";
+
+type Json = Record<string, unknown>;
 
 /** One way to write JSON. `Type` is what it knows about a value, and is compared by identity. */
 export interface JsonStyle<Type> {
   whole(value: unknown, type: Type): string;
   /** The members of an object or list in order. Undefined if it can only be written whole. */
-  members(value: Record<string, unknown>, type: Type): [key: string, type: Type][] | undefined;
+  members(value: Json, type: Type): [key: string, type: Type][] | undefined;
   key(name: string): string;
 }
 
@@ -27,14 +28,14 @@ export class PartJson<Type> {
 
   /** The same text as the style's `whole`. */
   write(object: KubeObject, type: Type): string {
-    return this.#join(object, type).text;
+    return this.#join(object as object as Json, type).text;
   }
 
   #text(value: unknown, type: Type): string {
     const cached = this.#texts.get(value, type);
     if (cached !== undefined) return cached;
     const { text, ownLength } = hasKnownMember(value)
-      ? this.#join(value as object, type)
+      ? this.#join(value as Json, type)
       : this.#whole(value, type);
     return this.#texts.set(value, type, text, ownLength * MAX_BYTES_IN_CHARACTER);
   }
@@ -45,8 +46,8 @@ export class PartJson<Type> {
   }
 
   /** Concatenation copies nothing, so the text of a part shares memory with those inside it. */
-  #join(value: object, type: Type): { text: string; ownLength: number } {
-    const members = isComposite(value) && this.#style.members(value, type);
+  #join(value: Json, type: Type): { text: string; ownLength: number } {
+    const members = this.#style.members(value, type);
     if (!members) return this.#whole(value, type);
     const isList = Array.isArray(value);
     let text = "";
