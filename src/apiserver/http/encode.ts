@@ -116,9 +116,6 @@ const prettyEncoder: Encoder = {
 };
 
 /** Each `import()` resolves its path again, even if the module is loaded. */
-let protobufEncoder: Encoder | undefined;
-let cborEncoder: Encoder | undefined;
-
 const encoders = new Map<Format, Promise<Encoder>>();
 
 /** Returns the encoder of a format, loading its code on first use. */
@@ -128,14 +125,8 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
 }
 
 async function loadEncoder(format: Format): Promise<Encoder> {
-  if (format === "protobuf") {
-    protobufEncoder ??= (await import("./encode-protobuf.ts")).protobufEncoder;
-    return protobufEncoder;
-  }
-  if (format === "cbor") {
-    cborEncoder ??= (await import("./encode-cbor.ts")).cborEncoder;
-    return cborEncoder;
-  }
+  if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
+  if (format === "cbor") return (await import("./encode-cbor.ts")).cborEncoder;
   const { yamlSerializer } = await import("../../api/codec/yaml.ts");
   // Errors and discovery are encoded synchronously, so they cannot use the YAML worker thread. Large or
   // deeply nested objects are written as JSON instead, which is valid YAML and a hundred times
