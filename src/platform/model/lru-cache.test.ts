@@ -26,3 +26,20 @@ test("a full cache evicts the least recently used entry", () => {
   cache.set("new", 0);
   expect([cache.get("904"), cache.get("905")]).toEqual([904, undefined]);
 });
+
+test("the order of use survives changes at the start, in the middle and at the end", () => {
+  for (const key of ["a", "b", "c"]) {
+    const cache = new LruCache<number>(3);
+    const keys = () => cache.entries().map(([name]) => name);
+    const others = ["a", "b", "c"].filter((other) => other !== key);
+    for (const name of ["a", "b", "c"]) cache.set(name, 1);
+    cache.get(key);
+    expect(keys()).toEqual([...others, key]);
+    cache.set(others[1]!, 2);
+    expect(keys()).toEqual([others[0]!, key, others[1]!]);
+    cache.delete(others[1]!);
+    for (const name of ["d", "e"]) cache.set(name, 1);
+    expect(keys()).toEqual([key, "d", "e"]);
+    expect(cache.size).toBe(3);
+  }
+});
