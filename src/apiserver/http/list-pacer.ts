@@ -22,11 +22,6 @@ export class ListPacer {
     this.#last = this.#clock.elapsed();
   }
 
-  /** Whether no short request has just ended, so that probably none is waiting for the thread. */
-  get isAlone(): boolean {
-    return this.#clock.elapsed() - this.#last > FREQUENT_WITHIN;
-  }
-
   /**
    * The milliseconds that a list rests after a chunk. It keeps about half of its speed.
    * @param worked the milliseconds that the chunk took

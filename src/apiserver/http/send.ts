@@ -153,8 +153,8 @@ async function sendChunked(
     const hasRoom = exchange.sendData(chunk);
     sinceRest += chunk.length;
     // One chunk per event loop turn keeps small requests fast. On a busy server that would starve
-    // the list, and without such requests it only costs system calls, so fill the buffer.
-    if (hasRoom && (isBusy || pacer.isAlone) && !request.bodyReader.disconnected) continue;
+    // the list, so fill the buffer.
+    if (hasRoom && isBusy && !request.bodyReader.disconnected) continue;
     const paused = performance.now();
     await (hasRoom ? nextTurn() : request.bodyReader.drained());
     isBusy = performance.now() - paused >= BUSY_TURN;
