@@ -12,6 +12,7 @@ import { localPathVolumes } from "../../provisioner/volume-types.ts";
 import { ownProvisioners } from "../adapt.ts";
 import { forgetVolume, getVolume, replaceVolume } from "../delivery/deliver.ts";
 import { onNode, placeVolume, usersOf } from "../delivery/placement.ts";
+import type { VolumeList } from "../node-calls.ts";
 import { provisionedDirectoryOf, withPathIn } from "../provisioned.ts";
 import type { RunningCluster } from "../running-cluster.ts";
 import {
@@ -56,8 +57,35 @@ const hasLocalPathVolumes = async ({ cluster }: RunningCluster, volume: core.Per
   provisionedDirectoryOf(volume, cluster) !== undefined &&
   (await ownProvisioners(cluster)).includes(localPathVolumes.provisioner);
 
+/** The nodes and their volumes, which are listed once for all PVCs. */
+class Listings {
+  readonly #running: RunningCluster;
+  #nodes: Promise<core.Node[]> | undefined;
+  /** By node. */
+  readonly #volumes = new Map<string, VolumeList>();
+
+  constructor(running: RunningCluster) {
+    this.#running = running;
+  }
+
+  nodes(): Promise<core.Node[]> {
+    this.#nodes ??= this.#running.realNodes();
+    return this.#nodes;
+  }
+
+  /** @param doubted a directory that may have been deleted since an earlier listing */
+  async volumesOf(node: string, doubted: string | undefined): Promise<VolumeList> {
+    const known = this.#volumes.get(node);
+    if (known && !(doubted && known.names.includes(doubted))) return known;
+    const list = await this.#running.listVolumes(node);
+    this.#volumes.set(node, list);
+    return list;
+  }
+}
+
 async function planVolume(
   running: RunningCluster,
+  listings: Listings,
   { objects, header }: SavedNamespace,
   claim: core.PersistentVolumeClaim,
   saved: core.PersistentVolume,
@@ -78,12 +106,15 @@ async function planVolume(
       volume: saved,
       obstacle: "its volume is a kind cluster's: restore it into one of 'kubun kind'",
     };
-  const nodes = await running.realNodes();
+  const nodes = await listings.nodes();
   const current = liveVolume ?? saved;
-  const { node, why } = placeVolume(current, usersOf(saved, objects), nodes, running.ownNodes);
-  const list = node && (await running.listVolumes(node.metadata.name!));
-  const isOnNode = list?.names.includes(directory) ?? false;
   const hasLostNode = !nodes.some((each) => volumeMatchesNode(current, each));
+  // Finding the users reads every object, and they matter only for the choice of another node.
+  const users = hasLostNode ? usersOf(saved, objects) : [];
+  const { node, why } = placeVolume(current, users, nodes, running.ownNodes);
+  const doubted = liveVolume ? undefined : directory;
+  const list = node && (await listings.volumesOf(node.metadata.name!, doubted));
+  const isOnNode = list?.names.includes(directory) ?? false;
   const provisioned = { hasData: isOnNode || isInBackup(directory), hasLostNode };
   const decision = decideClaim({ ...state, provisioned });
   const plan = { ...state, decision, volume: current, obstacle: obstacles[decision] };
@@ -128,12 +159,14 @@ export async function planVolumes(
   { emptyVolumes, note }: { emptyVolumes: boolean; note(line: string): void },
 ): Promise<VolumePlan[]> {
   const plans: VolumePlan[] = [];
+  let listings = new Listings(running);
   for (const claim of claims) {
     const volume = saved.volumes.get(claim.spec.volumeName ?? "");
     if (!volume) continue;
-    let plan = await planVolume(running, saved, claim, volume, isInBackup);
+    let plan = await planVolume(running, listings, saved, claim, volume, isInBackup);
     const isSettled = async (): Promise<boolean> => {
-      plan = await planVolume(running, saved, claim, volume, isInBackup);
+      listings = new Listings(running);
+      plan = await planVolume(running, listings, saved, claim, volume, isInBackup);
       return plan.decision !== "wait";
     };
     if (plan.decision === "wait") {
