@@ -76,3 +76,30 @@ test("a user's ABAC rules are those of the namespace", () => {
   expect(authorizer.rulesFor(jane, "other")).toEqual([]);
   expect(authorizer.rulesFor(anonymous, "team")).toEqual([]);
 });
+
+const fileOf = (specs: readonly object[]): AbacAuthorizer =>
+  new AbacAuthorizer(specs.map((spec) => JSON.stringify(versioned(spec))).join("\n"));
+
+test("a request costs nothing for the policies of others", () => {
+  const readsWith = (length: number): number => {
+    let reads = 0;
+    const user = new Proxy(jane, {
+      get(target, key): unknown {
+        reads++;
+        return Reflect.get(target, key);
+      },
+    });
+    const others = Array.from({ length }, (_, i) => [{ user: `u${i}` }, { group: `g${i}` }]).flat();
+    const authorizer = fileOf([...others, { ...all, user: "jane" }]);
+    expect(authorizer.authorize({ ...requests.read!, user }).allowed).toBe(true);
+    return reads;
+  };
+  expect(readsWith(100)).toBe(readsWith(1));
+});
+
+test("a user's rules are in the order of the file, each once", () => {
+  const subjects = [{ group: "dev" }, { user: "jane" }, { group: "dev" }];
+  const authorizer = fileOf(subjects.map((subject, i) => ({ ...subject, resource: `r${i}` })));
+  const rules = authorizer.rulesFor({ ...jane, groups: ["dev", "dev"] }, "");
+  expect(rules.flatMap(({ resources }) => resources)).toEqual(["r0", "r1", "r2"]);
+});

@@ -66,11 +66,6 @@ function parsePolicy(line: string): Policy {
 
 const matches = (pattern = "", value = ""): boolean => pattern === "*" || pattern === value;
 
-function appliesTo({ user, group }: Policy, { name, groups }: UserInfo): boolean {
-  if (!user && !group) return false;
-  return (!user || user === name) && (!group || groups.includes(group));
-}
-
 function allows(policy: Policy, { verb, resource, path }: Attributes): boolean {
   if (policy.readonly && !readVerbs.includes(verb)) return false;
   if (resource)
@@ -83,38 +78,54 @@ function allows(policy: Policy, { verb, resource, path }: Attributes): boolean {
   return pattern.endsWith("*") ? path.startsWith(pattern.replace(/\*+$/, "")) : path === pattern;
 }
 
+interface Line {
+  readonly index: number;
+  readonly policy: Policy;
+}
+
 export class AbacAuthorizer {
   readonly name = "abac";
-  readonly #policies: readonly Policy[];
+  /** A request reads only the policies that name its user or one of its groups. */
+  readonly #byUser = new Map<string, Line[]>();
+  /** The policies without a user. */
+  readonly #byGroup = new Map<string, Line[]>();
 
   /** @param text one JSON object per line. Throws an Error that names an invalid line. */
   constructor(text: string) {
-    this.#policies = text.split("\n").flatMap((line, i) => {
-      if (/^\s*(#|$)/.test(line)) return [];
+    for (const [index, line] of text.split("\n").entries()) {
+      if (/^\s*(#|$)/.test(line)) continue;
       try {
-        return [parsePolicy(line)];
+        const policy = parsePolicy(line);
+        if (policy.user) this.#byUser.getOrInsert(policy.user, []).push({ index, policy });
+        else if (policy.group) this.#byGroup.getOrInsert(policy.group, []).push({ index, policy });
       } catch (error) {
-        throw new Error(`line ${i + 1}: ${(error as Error).message}`, { cause: error });
+        throw new Error(`line ${index + 1}: ${(error as Error).message}`, { cause: error });
       }
-    });
+    }
   }
 
   authorize(attributes: Attributes): Decision {
-    const allowed = this.#policies.some(
-      (policy) => appliesTo(policy, attributes.user) && allows(policy, attributes),
-    );
+    const allowed = this.#linesOf(attributes.user).some(({ policy }) => allows(policy, attributes));
     return { allowed, reason: allowed ? "" : "No policy matched." };
   }
 
   rulesFor(user: UserInfo, namespace: string): rbac.PolicyRule[] {
-    return this.#policies
-      .filter((policy) => appliesTo(policy, user) && matches(policy.namespace, namespace))
-      .flatMap(({ readonly, apiGroup = "", resource, nonResourcePath }) => {
+    return this.#linesOf(user)
+      .filter(({ policy }) => matches(policy.namespace, namespace))
+      .sort((a, b) => a.index - b.index)
+      .flatMap(({ policy: { readonly, apiGroup = "", resource, nonResourcePath } }) => {
         const verbs = readonly ? [...readVerbs] : ["*"];
         return [
           ...(resource ? [{ verbs, apiGroups: [apiGroup], resources: [resource] }] : []),
           ...(nonResourcePath ? [{ verbs, nonResourceURLs: [nonResourcePath] }] : []),
         ];
       });
+  }
+
+  #linesOf({ name, groups }: UserInfo): Line[] {
+    const own = this.#byUser.get(name) ?? [];
+    return own
+      .filter(({ policy: { group } }) => !group || groups.includes(group))
+      .concat(...Array.from(new Set(groups), (group) => this.#byGroup.get(group) ?? []));
   }
 }
