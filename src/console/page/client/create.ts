@@ -65,12 +65,18 @@ interface Step {
   before?: KubeObject | undefined;
   /** Set if there is a `before`. */
   after?: KubeObject | undefined;
+  /** Remembered, because each later refusal asks again. */
+  isChange?: boolean;
 }
 
 /** Milliseconds before each discovery attempt for a kind whose CRD was just created. */
 const discoveryDelays = [100, 400, 1000, 3000];
 
-const isChange = ({ before, after }: Step): boolean => !before || yamlOf(before) !== yamlOf(after!);
+/** @param step has been checked */
+function isChange(step: Step): boolean {
+  step.isChange ??= !step.before || yamlOf(step.before) !== yamlOf(step.after!);
+  return step.isChange;
+}
 
 /** Whether an error may go away once the earlier objects of the text are stored. */
 function mayDepend({ apiVersion }: Manifest, error: ApiError, earlier: readonly Step[]): boolean {

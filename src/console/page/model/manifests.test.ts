@@ -1,4 +1,5 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { Lexer } from "yaml";
 import { parseManifests, problemsOf } from "./manifests.ts";
 import { parseWarnings } from "./text.ts";
 
@@ -70,4 +71,19 @@ test("Warning headers are split and unquoted", () => {
 test("a Secret's key has its line under stringData too", () => {
   const [secret] = parseManifests("data:\n  a: YQ==\nstringData:\n  b: c\n").manifests;
   expect(["data.a", "data.b", "data[b]"].map(secret!.lineOf)).toEqual([2, 4, 4]);
+});
+
+test("a valid text is read once, however many documents it has", () => {
+  const text = "---\nkind: A\nmetadata:\n  name: a\n".repeat(50);
+  using lex = spyOn(Lexer.prototype, "lex");
+  expect(parseManifests(text).manifests).toHaveLength(50);
+  // A parse makes two lexers, of which one is for the check of its size.
+  expect(lex.mock.calls.map(([source]) => source).join("").length).toBe(2 * text.length);
+});
+
+test("the problems of a later document name the lines of the whole text", () => {
+  const later = (text: string) => parseManifests(`a: 1\n---\n${text}\n`);
+  expect(later("b: 1\nb: 2").repeats).toMatchObject([{ line: 4 }]);
+  expect(later("b: 1\n...\nc: 2").problems).toMatchObject([{ line: 5 }]);
+  expect(later("b: 1\nc:\u00a02").problems[0]!.message).toContain("line 4 has a no-break space");
 });

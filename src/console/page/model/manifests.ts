@@ -1,7 +1,7 @@
 // Splits YAML into manifests, and maps API server errors to line numbers. Import this module
 // lazily: the parser is large.
-import { decodeYaml } from "../../../api/codec/yaml.ts";
-import { isMap, isSeq, parseTree } from "../../../api/config/syntax-tree.ts";
+import { type DecodedYaml, decodeYaml } from "../../../api/codec/yaml.ts";
+import { isMap, isSeq, parseTree, type SyntaxTree } from "../../../api/config/syntax-tree.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { unencodedKeys } from "./secret-text.ts";
@@ -92,36 +92,65 @@ export interface ParsedText {
 /** The start of a document, or of the next object in a stream of JSON. */
 const DOCUMENT_START = /(?<=\n)(?=---(?:\s|$))|(?<=\}\n+)(?=\{)/;
 
-/** @param source one document, with empty lines in place of those before it */
-function addDocument(source: string, { manifests, problems, repeats }: ParsedText): void {
-  const { document, error, lineAt } = parseTree(source, "preserving");
-  const { contents } = document;
-  if (error) return void problems.push(error);
-  if (!contents) return;
-  const start = contents.range?.[0] ?? 0;
+/** The end of a document, or a lone carriage return. `decodeYaml` may ignore what follows. */
+const MAY_HAVE_MORE = /^\.\.\.|\r/m;
+
+/** Undefined if the text is invalid, or has no object. */
+function tryDecodeObject(source: string): DecodedYaml | undefined {
   try {
-    const { value, duplicatesMessage = "" } = decodeYaml(source);
+    const decoded = decodeYaml(source);
+    return isObject(decoded.value) ? decoded : undefined;
+  } catch {
+    // The syntax tree describes the error better.
+    return undefined;
+  }
+}
+
+/**
+ * @param source one document
+ * @param linesBefore the number of the text's lines before it
+ */
+function addDocument(source: string, linesBefore: number, parsed: ParsedText): void {
+  // The tree takes as long again as decoding, and only a problem needs it.
+  let tree: SyntaxTree | undefined;
+  const treeOf = (): SyntaxTree => (tree ??= parseTree(source, "preserving"));
+  const find = (path: string) => {
+    const { document, lineAt } = treeOf();
+    const found = locate(document.contents, path, document.contents?.range?.[0] ?? 0);
+    return { line: linesBefore + lineAt(found.offset), source: found.source };
+  };
+  const inText = (message: string): string =>
+    message.replace(/(?<=(?:^yaml:|;) line )\d+/g, (line) => `${linesBefore + Number(line)}`);
+  const plain = MAY_HAVE_MORE.test(source) ? undefined : tryDecodeObject(source);
+  if (!plain) {
+    const { document, error } = treeOf();
+    if (error)
+      parsed.problems.push({ line: linesBefore + error.line, message: inText(error.message) });
+    if (error || !document.contents) return;
+  }
+  try {
+    const { value, duplicatesMessage = "" } = plain ?? decodeYaml(source);
     if (!isObject(value)) throw new Error("expected an object with apiVersion and kind");
     for (const [, line, key] of duplicatesMessage.matchAll(/line (\d+): key (".*") already/g))
-      repeats.push({ line: Number(line), message: `the key ${key} is repeated` });
-    const find = (path: string) => {
-      const { offset, source } = locate(contents, path, start);
-      return { line: lineAt(offset), source };
-    };
-    manifests.push(...manifestsOf(value, find));
+      parsed.repeats.push({
+        line: linesBefore + Number(line),
+        message: `the key ${key} is repeated`,
+      });
+    parsed.manifests.push(...manifestsOf(value, find));
   } catch (error) {
-    const { message } = error as Error;
-    problems.push({ line: Number(/line (\d+)/.exec(message)?.[1] ?? lineAt(start)), message });
+    const message = inText((error as Error).message);
+    const line = Number(/line (\d+)/.exec(message)?.[1] ?? find("").line);
+    parsed.problems.push({ line, message });
   }
 }
 
 /** Documents that have only comments are left out. */
 export function parseManifests(text: string): ParsedText {
   const parsed: ParsedText = { manifests: [], problems: [], repeats: [] };
-  let before = "";
+  let linesBefore = 0;
   for (const part of text.replace(/^\ufeff|\r(?=\n)/gm, "").split(DOCUMENT_START)) {
-    addDocument(before + part, parsed);
-    before += part.replace(/.+/g, "");
+    addDocument(part, linesBefore, parsed);
+    linesBefore += part.split("\n").length - 1;
   }
   return parsed;
 }
