@@ -51,7 +51,7 @@ test.each([
 ])("the JSON of %s is the same when it is joined from parts", async (_, schema, spec) => {
   const objects = fc.record({ spec, metadata, kind: text }, plain);
   const property = fc.property(objects, fc.constantFrom(0, 100), (generated, minPartBytes) => {
-    const object = generated as KubeObject;
+    const object = generated as object as KubeObject;
     const texts = (): string[] => [objectJson(object), responseJson(schema, object)];
     setMinPartBytes(minPartBytes);
     const expected = texts();

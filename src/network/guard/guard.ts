@@ -44,8 +44,8 @@ interface StoredSettings extends GuardSettings {
   /** Whether the machine stays closed while its nftables are flushed. */
   hasFuse: boolean;
   /**
-   * Whether it has taken over from kubun 0.10, whose kube-proxy opened the firewall itself. That
-   * version did not write this field.
+   * Whether it has taken over settings without this field. kube-proxy had then opened the firewall
+   * itself, and its rules have to go.
    */
   isUpgraded?: boolean;
 }
