@@ -107,7 +107,8 @@ export class RunningCluster implements Disposable {
     ).catch((error: unknown) => {
       throw isNotFound(error) ? new Error("its kubun is too old for this: upgrade it") : error;
     });
-    const reader = body!.getReader();
+    if (!body) return;
+    const reader = body.getReader();
     for (;;) {
       const { done, value } = await within(reader.read(), SILENCE_TIMEOUT);
       if (done) return;

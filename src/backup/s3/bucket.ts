@@ -100,7 +100,8 @@ export class Bucket {
           async (response) => response,
         );
         await using body = new AsyncDisposableStack();
-        const reader = body.adopt(response.body!.getReader(), (reader) =>
+        const content = response.body ?? new Blob([]).stream();
+        const reader = body.adopt(content.getReader(), (reader) =>
           reader.cancel().catch(() => undefined),
         );
         if (offset > 0) checkContinues(response, offset, etag);
