@@ -66,6 +66,8 @@ export class CrdController {
   /** The names that each CRD has been given, including those that its status does not show yet. */
   readonly #claimedNames = new Map<string, CustomResourceDefinitionNames | undefined>();
   readonly #failures = new Map<string, number>();
+  /** The CRDs whose status is being written. Their kinds may be served already. */
+  readonly #reporting = new Set<string>();
   readonly #cleaning = new Set<string>();
   readonly #unsubscribers: (() => void)[] = [];
   #stopped = false;
@@ -116,13 +118,17 @@ export class CrdController {
     return step.finally(() => this.#activeSteps--);
   }
 
-  /** Resolves when the cached generation of each CRD has been synced. */
+  /**
+   * Resolves when the cached generation of each CRD has been synced, and its status stored. Clients
+   * update a CRD without a retry once discovery shows it.
+   */
   async whenServed(): Promise<void> {
     const { generation } = this.#resource.watchCache;
     // Discovery asks once for each group, which would cost the square of their number.
     if (this.#servedAt === generation) return;
     let isComplete = true;
     const isBehind = (name: string): boolean => {
+      if (this.#reporting.has(name)) return true;
       const cached = this.#find(name)?.metadata;
       const served = this.#served.get(name)?.definition.metadata;
       return cached?.uid !== served?.uid || cached?.generation !== served?.generation;
@@ -185,6 +191,8 @@ export class CrdController {
     const status = statusOf(definition, groupCrds, timestamp(this.#registry.now()));
     const next = { ...definition, status };
     this.#claimedNames.set(name, status.acceptedNames);
+    if (status !== definition.status) this.#reporting.add(name);
+    using _ = { [Symbol.dispose]: () => this.#reporting.delete(name) };
     // Serve the kinds before reporting Established.
     if (isCrdConditionTrue(next, "NamesAccepted") || isCrdConditionTrue(next, "Established"))
       await this.#serve(next);

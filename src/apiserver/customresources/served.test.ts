@@ -1,5 +1,5 @@
 // The life cycle of a CRD, through the API.
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { decodeCbor } from "../../api/codec/cbor.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { MemoryStore } from "../../store/memory.ts";
@@ -75,6 +75,26 @@ test("a new CRD is served and reported as established", async () => {
     status.conditions.map((c: { type: string; status: string }) => `${c.type}=${c.status}`),
   ).toEqual(["NamesAccepted=True", "Established=True"]);
   expect([status.acceptedNames.plural, status.storedVersions]).toEqual(["widgets", ["v1"]]);
+});
+
+test("a CRD that discovery shows has its status, so an update of it meets no conflict", async () => {
+  const slow = new MemoryStore();
+  await using own = await startApiServer({ store: slow });
+  const isWritingStatus = Promise.withResolvers<void>();
+  const txn = slow.txn.bind(slow);
+  using _ = spyOn(slow, "txn").mockImplementation(async (compare, success, failure) => {
+    const [op] = success;
+    if (op?.type === "put" && Buffer.from(op.value).includes("Established")) {
+      isWritingStatus.resolve();
+      await Bun.sleep(100);
+    }
+    return txn(compare, success, failure);
+  });
+  await own.call("POST", DEFINITIONS, definition);
+  await isWritingStatus.promise;
+  expect((await own.call("GET", "/apis/example.com/v1")).code).toBe(200);
+  const { status } = (await own.call("GET", `${DEFINITIONS}/widgets.example.com`)).body;
+  expect(status.conditions).toContainEqual(expect.objectContaining({ type: "Established" }));
 });
 
 test("CRDs are served without waiting for a timer", async () => {
