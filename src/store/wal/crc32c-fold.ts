@@ -15,7 +15,7 @@ const WINDOW_BYTES = 16 * 1024;
 /** The export of wasm/store, which describes its arguments. */
 type Fold = (target: number, source: number, length: number) => void;
 
-export class Folder {
+export class FoldKernel {
   readonly #fold: Fold;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { rounds, seed, seeded } from "../../testing/seed.ts";
 import builds from "../gen/kernel.ts";
 import { crc32c } from "./crc32c.ts";
-import { FOLD_STEP, Folder, REMAINDER_BYTES } from "./crc32c-fold.ts";
+import { FOLD_STEP, FoldKernel, REMAINDER_BYTES } from "./crc32c-fold.ts";
 
 const random = seeded();
 const below = (limit: number): number => Math.floor(random() * limit);
@@ -41,9 +41,9 @@ test("an end beyond the bytes, as a damaged file may give, does not throw", () =
 test("the SIMD build and the scalar build both keep a message's checksum", () => {
   expect(builds).toHaveLength(2);
   for (const build of builds) {
-    const folder = new Folder([build]);
+    const kernel = new FoldKernel([build]);
     for (const length of [REMAINDER_BYTES + FOLD_STEP, 40_000]) {
-      const remainder = folder.shorten(bytes, 1, length, ~0);
+      const remainder = kernel.shorten(bytes, 1, length, ~0);
       const expected = bitwise(bytes.subarray(1, 1 + length));
       expect(bitwise(remainder.subarray(0, REMAINDER_BYTES), ~0)).toBe(expected);
     }

@@ -1,6 +1,6 @@
 // CRC-32C (Castagnoli, RFC 3720 appendix B.4). Every byte of the WAL and of a snapshot passes
 // through it.
-import { FOLD_STEP, Folder, REMAINDER_BYTES } from "./crc32c-fold.ts";
+import { FOLD_STEP, FoldKernel, REMAINDER_BYTES } from "./crc32c-fold.ts";
 
 const POLYNOMIAL = 0x82f63b78;
 /** Shorter messages are not worth the copy into the kernel's memory. */
@@ -22,11 +22,11 @@ function makeTables(): Int32Array {
 const tables: Int32Array = makeTables();
 
 /** Null where WebAssembly cannot be compiled, as on workerd. */
-let folder: Folder | null | undefined;
+let kernel: FoldKernel | null | undefined;
 
-function newFolder(): Folder | null {
+function loadKernel(): FoldKernel | null {
   try {
-    return new Folder();
+    return new FoldKernel();
   } catch {
     return null;
   }
@@ -41,10 +41,10 @@ export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, before 
   // Callers pass lengths from damaged files.
   const length = Math.min(end, bytes.length) - start;
   if (length < MIN_FOLDED_BYTES) return crc32cByTables(bytes, start, end, before);
-  if (folder === undefined) folder = newFolder();
-  if (folder === null) return crc32cByTables(bytes, start, end, before);
+  if (kernel === undefined) kernel = loadKernel();
+  if (kernel === null) return crc32cByTables(bytes, start, end, before);
   const folded = length - (length % FOLD_STEP);
-  const remainder = folder.shorten(bytes, start, folded, ~before);
+  const remainder = kernel.shorten(bytes, start, folded, ~before);
   return crc32cByTables(
     bytes,
     start + folded,
