@@ -59,3 +59,32 @@ test("an urgent step passes the backlog, and endless urgent work lets other work
   await Promise.all([...bulk, loop(), loop()]);
   expect(done).toBe(500);
 });
+
+test.each([0, 10, 40, 100, 140].flatMap((other) => [0.3, 1, 2].map((step) => [other, step])))(
+  "beside %d ms of other work in each turn, steps of %d ms give each lane its time",
+  async (otherWork, stepTime) => {
+    const clock = new SimulatedClock(0);
+    const slicer = new TimeSlicer(clock);
+    const time = { urgent: 0, ordinary: 0 };
+    const turns = 60;
+    let turn = 0;
+    const work = async (lane: keyof typeof time): Promise<void> => {
+      while (turn < turns) {
+        await slicer.admit(lane === "urgent");
+        clock.advance(stepTime);
+        time[lane] += stepTime;
+      }
+    };
+    const workers = Array.from({ length: 256 }, (_, i) => work(i % 2 ? "urgent" : "ordinary"));
+    for (; turn < turns; turn++) {
+      await nextTurn();
+      clock.advance(otherWork);
+    }
+    const urgentShare = time.urgent / clock.elapsed();
+    expect(urgentShare).toBeGreaterThan(0.1);
+    expect(urgentShare).toBeLessThan(0.75);
+    expect(time.ordinary / turns).toBeGreaterThan(2);
+    expect(time.ordinary / turns).toBeLessThan(6);
+    await Promise.all(workers);
+  },
+);

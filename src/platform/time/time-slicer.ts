@@ -14,6 +14,13 @@ export const MAX_STEPS = 32;
 const MAX_RESUMED = 64;
 /** How many more tasks a turn gets than the last one whose time ran out could use. */
 const SPARE_TASKS = 8;
+/**
+ * After the slice, urgent steps go on for this share of the last turn's duration. Sockets and long
+ * loops can make a turn last many slices, and thousands of nodes would then miss their heartbeats.
+ */
+const URGENT_SHARE = 0.25;
+/** The most milliseconds that this adds to a turn. */
+const MAX_URGENT_TIME = 50;
 
 export class TimeSlicer {
   readonly #clock: Clock;
@@ -23,6 +30,8 @@ export class TimeSlicer {
   #turn = 0;
   /** Undefined until this turn has a step. */
   #sliceEnd: number | undefined;
+  #sliceStart = 0;
+  #urgentEnd = 0;
   #steps = 0;
   /** How many of the waiting steps are from earlier turns. */
   #resumable = 0;
@@ -63,7 +72,11 @@ export class TimeSlicer {
   #startSlice(): void {
     const tasks = Math.min(this.#backlog + 1, this.#maxTasks);
     for (let i = 0; i < tasks; i++) this.#scheduleTask();
-    this.#sliceEnd = this.#clock.elapsed() + TIME_SLICE;
+    const now = this.#clock.elapsed();
+    const lastTurn = now - this.#sliceStart;
+    this.#sliceStart = now;
+    this.#sliceEnd = now + TIME_SLICE;
+    this.#urgentEnd = this.#sliceEnd + Math.min(URGENT_SHARE * lastTurn, MAX_URGENT_TIME);
   }
 
   /** A task resumes one step, so that the next task sees the time that its microtasks took. */
@@ -84,11 +97,16 @@ export class TimeSlicer {
       this.#steps = 0;
       if (this.#resumable === 0) return;
       this.#hasRunOut ||= !isFirst && !this.#hasTime();
-      if (this.#hasRunOut) return;
+      const resume = this.#hasRunOut ? this.#takeUrgent() : this.#takeNext();
+      if (!resume) return;
       this.#resumed++;
       this.#resumable--;
-      this.#takeNext()?.();
+      resume();
     });
+  }
+
+  #takeUrgent(): (() => void) | undefined {
+    return this.#clock.elapsed() < this.#urgentEnd ? this.#urgent.shift() : undefined;
   }
 
   /** The two lanes take turns, so that endless urgent work stops nothing else. */
