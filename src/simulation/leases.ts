@@ -8,7 +8,7 @@ import { leases } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock, Timer } from "../platform/time/clock.ts";
-import { inParallel } from "./parallel.ts";
+import { inParallel, MAX_REQUESTS } from "./parallel.ts";
 
 const NAMESPACE = "kube-node-lease";
 /** Milliseconds between checks for due renewals. */
@@ -18,6 +18,11 @@ const TICK = 1000;
  * needless load with thousands of nodes.
  */
 const RENEW_FRACTION = 0.6;
+/**
+ * The most writes that one renewal waits for. Kubelets do not wait for each other, so a slow API
+ * server must not cost more nodes their heartbeats in a larger cluster.
+ */
+const MAX_WRITES_IN_SERIES = 32;
 
 export class NodeLeases {
   readonly #api: ApiTransport;
@@ -98,7 +103,7 @@ export class NodeLeases {
   async #renew(): Promise<void> {
     const now = this.#clock.elapsed();
     const due = [...this.#nodes].filter(([, node]) => node.renewAt <= now);
-    await inParallel(due, async ([name, node]) => {
+    const renew = async ([name, node]: (typeof due)[number]): Promise<void> => {
       try {
         const renewedAt = this.#clock.now();
         await this.#write(name, node.uid);
@@ -109,7 +114,9 @@ export class NodeLeases {
       } catch (error) {
         this.#log.warn("Failed to renew node lease", { node: name, err: (error as Error).message });
       }
-    });
+    };
+    const concurrency = Math.max(MAX_REQUESTS, Math.ceil(due.length / MAX_WRITES_IN_SERIES));
+    await inParallel(due, renew, concurrency);
   }
 
   async #write(name: string, uid: string): Promise<void> {
