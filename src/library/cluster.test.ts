@@ -318,4 +318,7 @@ test("a setting that is not valid fails the start", async () => {
     "--secure-port=1 is not supported",
   );
   await expect(Cluster.start({ featureGates: { Nothing: true } })).rejects.toThrow("Nothing");
+  await expect(
+    Cluster.start({ kubernetesVersion: "1.36", featureGates: { GenericWorkload: true } }),
+  ).rejects.toThrow("PodGroups need Kubernetes 1.37");
 });

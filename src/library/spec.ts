@@ -1,6 +1,6 @@
 // The options of `Cluster.start` that describe the cluster as `kubun up` would.
 
-import { gatesOf } from "../api/features/gates.ts";
+import { refusalOfGate, unscheduledGates } from "../api/features/refused.ts";
 import { DEFAULT_VERSION, parseKubernetesVersion } from "../api/version.ts";
 import { checkClusterCidrs } from "../cluster/model/cidr.ts";
 import { environmentVersion } from "../cluster/model/default-version.ts";
@@ -49,7 +49,9 @@ export function specOf({
   const kubernetesVersion = parseKubernetesVersion(
     rest.kubernetesVersion ?? environmentVersion() ?? DEFAULT_VERSION,
   );
-  gatesOf({ ...rest, kubernetesVersion });
+  const features = { ...rest, kubernetesVersion };
+  const refusals = unscheduledGates(features).map((name) => refusalOfGate(name, features));
+  if (refusals.length > 0) throw new RangeError(`featureGates: ${refusals.join("\n")}`);
   const unknown = rest.disable?.find((name) => !addons.includes(name));
   if (unknown !== undefined)
     throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);

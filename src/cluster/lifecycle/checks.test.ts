@@ -2,6 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gatesByComponent, gatesIn } from "../../api/features/table.ts";
+import { gateWarnings } from "../../components/model/gate-warnings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { SOURCE_USE_FILE } from "../model/layout.ts";
@@ -59,3 +61,35 @@ test("manifests that are given to a copy get a warning", async () => {
   writeFileSync(dir.file(SOURCE_USE_FILE), "{}");
   expect(await check()).toEqual([expect.stringContaining("can resume CronJobs")]);
 });
+
+test.each(["1.36", "1.37", "1.38"] as const)(
+  "a cluster of %s refuses the gates that its scheduler refuses, and ignores none that a component reads",
+  async (kubernetesVersion) => {
+    const dir = new DataDir(join(root, "cluster"));
+    const outcomeOf = (warnings: Promise<string[]>): Promise<string> =>
+      warnings.then(
+        (lines) => (lines.some((line) => line.startsWith("Ignoring")) ? "ignored" : "read"),
+        () => "refused",
+      );
+    for (const name of gatesIn(kubernetesVersion).keys()) {
+      // Most gates of pod groups depend on the first.
+      const base = kubernetesVersion === "1.36" ? {} : { GenericWorkload: true };
+      const features = { kubernetesVersion, featureGates: { ...base, [name]: true } };
+      const alone = (component: string): Promise<string> =>
+        outcomeOf(gateWarnings([component], features));
+      const cluster = await outcomeOf(
+        checkSpec(
+          dir,
+          undefined,
+          { ...spec, ...features },
+          { featureGates: features.featureGates },
+        ),
+      );
+      if ((await alone("scheduler")) === "refused")
+        expect([name, cluster]).toEqual([name, "refused"]);
+      for (const component of Object.keys(gatesByComponent))
+        if ((await alone(component)) === "read")
+          expect([name, cluster]).not.toEqual([name, "ignored"]);
+    }
+  },
+);

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { resolve } from "node:path";
+import { gatesByComponent } from "../../api/features/table.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/etcd/external.ts";
 import { clusterFeatures, versionOf } from "../../components/model/features.ts";
@@ -89,9 +90,10 @@ export function checkServiceSpec(spec: SpecSettings): void {
 }
 
 async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
-  if (request.featureGates) return gateWarnings(["apiserver", "kubelet"], clusterFeatures(spec));
+  const warnings = gateWarnings(Object.keys(gatesByComponent), clusterFeatures(spec));
+  if (request.featureGates) return warnings;
   try {
-    await gateWarnings(["apiserver", "kubelet"], clusterFeatures(spec));
+    await warnings;
   } catch (error) {
     throw new SpecError(
       `the cluster's feature gates are not valid in Kubernetes ${versionOf(spec)}: ${(error as Error).message}; remove a gate with {featureGates} NAME-`,
