@@ -40,6 +40,7 @@ export function settingChanges(before: ClusterSpec, after: ClusterSpec): Setting
   const from = specToValues(before);
   const to = specToValues(after);
   return changedKeys(before, after).flatMap((key) => {
+    if (key === "runtime" && after.runtime === "none") return [];
     if (isEditedKey(key)) return itemChanges(key, itemsOf(from[key]), itemsOf(to[key]));
     return {
       text: `${nameOfSetting(key)}: ${describeValue(key, from[key])} -> ${describeValue(key, to[key])}`,

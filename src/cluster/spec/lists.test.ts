@@ -46,3 +46,10 @@ test("a change has its old value, and is a reset if something that was set goes 
     'changing --backup-schedule: "0 * * * *" -> (none)',
   ]);
 });
+
+test("a cluster without a node has no change of its runtime", () => {
+  const changes = settingChanges(specFromValues({}), specFromValues({ controlPlaneOnly: true }));
+  expect(changes.map(({ text }) => text)).toEqual([
+    "--control-plane-only: false (default) -> true",
+  ]);
+});
