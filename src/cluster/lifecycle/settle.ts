@@ -1,12 +1,13 @@
 // Carries out what `nextStep` decides, before a command does its own work.
 
+import { versionOf } from "../../components/model/features.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { stepFor } from "../model/change.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { AnyOperation, Intent } from "../model/next-step.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
-import { withoutOperation } from "../model/transitions.ts";
+import { asWorking, withoutOperation } from "../model/transitions.ts";
 import { checkOpenable, migrateStopped } from "./openable.ts";
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -56,8 +57,12 @@ export async function settle(
   if (step.action === "proceed") return undefined;
   if (step.action === "undo") {
     const { undoAbandonedChange } = await import("../change/transaction.ts");
-    if (await undoAbandonedChange(dir))
-      say("a change of the settings was interrupted; going back to the earlier ones");
+    const earlier = versionOf(asWorking(dir.read()!));
+    if (await undoAbandonedChange(dir)) {
+      const version = versionOf(dir.read()!);
+      const kept = version === earlier ? "" : `, but staying at Kubernetes ${version}`;
+      say(`a change of the settings was interrupted; going back to the earlier ones${kept}`);
+    }
     return settle(dir, intent, say);
   }
   const title = titles[step.operation.kind];
