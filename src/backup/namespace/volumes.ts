@@ -41,7 +41,7 @@ export interface VolumePlan extends ClaimState {
 const obstacles: Partial<Record<ClaimDecision, string>> = {
   wait: "it or its PersistentVolume is still being deleted: try again once that has ended",
   superseded:
-    "it exists and has another volume, which is not overwritten: to get the backup's data, delete it and try again",
+    "it exists and has another volume, which is not overwritten: to get the backup's data, delete the workload that uses it, then delete it, and try again",
   taken: "its PersistentVolume now belongs to another PVC",
   "no data":
     "the backup lacks its data: restore another backup, or pass --empty-volumes to start it empty",
