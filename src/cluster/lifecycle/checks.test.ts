@@ -73,7 +73,7 @@ test.each(["1.36", "1.37", "1.38"] as const)(
       );
     for (const name of gatesIn(kubernetesVersion).keys()) {
       // Most gates of pod groups depend on the first.
-      const base = kubernetesVersion === "1.36" ? {} : { GenericWorkload: true };
+      const base = { GenericWorkload: kubernetesVersion !== "1.36" };
       const features = { kubernetesVersion, featureGates: { ...base, [name]: true } };
       const alone = (component: string): Promise<string> =>
         outcomeOf(gateWarnings([component], features));
