@@ -342,8 +342,8 @@ const onTwoMachines: (Scenario & { machine: string })[] = [
   },
 ];
 
-const UNINSTALLED =
-  "test ! -e /var/lib/kubun/cluster; test ! -e /etc/kubun; test ! -e /etc/init.d/kubun";
+const UNINSTALLED = `test ! -e /var/lib/kubun/cluster; test ! -e /etc/kubun
+  test ! -e /etc/init.d/kubun; test ! -e /run/kubun.pid`;
 
 const asService: Scenario[] = [
   {
@@ -361,9 +361,9 @@ const asService: Scenario[] = [
   {
     command: "uninstall",
     title: "while OpenRC stops the service",
-    // Slows OpenRC's stop, which outlives the killed command.
+    // Slows OpenRC's stop, which outlives the killed command, and prints when that is gone.
     prepare: `kubun install up --control-plane-only
-      echo 'stop_pre() { sleep 3; }' >>/etc/init.d/kubun`,
+      echo 'stop_pre() { sleep 3; echo stopping; }' >>/etc/init.d/kubun`,
     line: "kubun uninstall --purge",
     killWhen: "test -e /run/openrc/stopping/kubun",
     check: UNINSTALLED,

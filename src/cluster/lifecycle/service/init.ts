@@ -107,11 +107,19 @@ const systemd: InitSystem = {
 };
 
 /**
- * In a session of its own: if it is killed with this command, OpenRC loses track of the service. So
- * that of a killed command may still be running, and OpenRC refuses a second one instead of waiting.
+ * OpenRC loses track of a service if its script is killed: it takes a death by SIGPIPE for success.
+ * So rc-service has a session of its own, and writes to a shell that outlives this command.
  */
+function runRcService(unit: string, verb: string): void {
+  const script = 'output=$(rc-service "$@" 2>&1); code=$?; printf %s "$output"; exit $code';
+  const { code, stdout, stderr } = runSync(["setsid", "sh", "-c", script, "sh", unit, verb]);
+  if (code !== 0)
+    throw new Error(`'rc-service ${unit} ${verb}' failed: ${stdout || stderr.trim()}`);
+}
+
+/** That of a killed command may still be running, and OpenRC refuses a second one. */
 async function rcService(unit: string, verb: string): Promise<void> {
-  await retry(() => runOrThrow("setsid", "rc-service", unit, verb), {
+  await retry(() => runRcService(unit, verb), {
     interval: POLL_INTERVAL,
     timeout: START_TIMEOUT,
     isRetriable: (error) => /is already (starting|stopping)|by something else/.test(String(error)),
