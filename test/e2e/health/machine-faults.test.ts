@@ -233,8 +233,10 @@ describe.skipIf(lacks(...containers, "slirp4netns", "kubectl", "iptables-legacy"
       });
       testTables(kindSoundStates, kindFaults);
 
-      test("exits with 0 for a node that was stopped and deleted", async () => {
+      test("exits with 0 for a node that was stopped and deleted, if another takes pods", async () => {
         await sh("kubun hosts stop --name test test-worker; kubectl delete node test-worker");
+        expect(await status()).toContain("error AllNodesTainted");
+        await sh("kubectl taint node test-control-plane node-role.kubernetes.io/control-plane-");
         await isSound();
       });
     });
