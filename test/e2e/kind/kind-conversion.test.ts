@@ -87,7 +87,9 @@ for (const isHalfConverted of [false, true])
       host.install(program);
       await sh("kubun down --name kind");
       expect(await format()).toBe(isHalfConverted ? 8 : 7);
-      await sh("kubun up --name kind --detach; kubun status --name kind");
+      await sh("kubun up --name kind --detach");
+      const status = await sh(`${isHalfConverted ? "" : "! "}kubun status --name kind`);
+      expect(status.match(/^error \w+/gm)).toEqual(isHalfConverted ? null : ["error AllNodesFull"]);
       expect(await format()).toBe(FORMAT);
 
       await eventually(() => sh(reachesOnly("large")));
