@@ -53,6 +53,18 @@ describe.skipIf(lacks("root", "nft"))("the guard", () => {
     });
   });
 
+  test("replaces a table in which one of its chains has another hook", async () => {
+    const found = await observe(`
+      const table = () => sh("nft list table ip t");
+      const own = await table();
+      for (const [, chain] of own.matchAll(/chain (\\w+) {\\s+type/g)) {
+        await sh(\`nft 'delete table ip t; add table ip t; add chain ip t \${chain} { type filter hook output priority 0; }'\`);
+        await open().ensure();
+        found[chain] = (await table()) === own;
+      }`);
+    expect(found).toEqual({ raw: true, prerouting: true, seen: true, input: true, forward: true });
+  });
+
   test("leaves no policy of a CIDR that is gone, and none of the cluster after its removal", async () => {
     const found = await observe(`
       const count = async (text) => (await sh("ip xfrm policy")).split(text).length - 1;

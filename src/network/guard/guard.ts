@@ -69,6 +69,18 @@ const tablesOf = (name: string, models: readonly Model[]): RenderedTable[] =>
 const scriptOf = (tables: readonly RenderedTable[]): string =>
   tables.map(({ script }) => script).join("");
 
+/**
+ * A table is changed in place, which keeps its set of published Services. nft refuses that if a chain
+ * or set of the same name has another definition, and then one transaction replaces the tables.
+ */
+function applyOver(nft: Nft, tables: readonly RenderedTable[]): Promise<void> {
+  const script = scriptOf(tables);
+  const removals = tables.map(
+    ({ id: { family, name } }) => `add table ${family} ${name}\ndelete table ${family} ${name}\n`,
+  );
+  return nft.apply(script).catch(() => nft.apply(removals.join("") + script));
+}
+
 /** It starts no program, and does not depend on the size of a table. */
 const hasDrifted = ({ id, counts }: RenderedTable): boolean =>
   Object.entries(counts).some(([chain, n]) => (countRules(id.family, id.name, chain) ?? n) !== n);
@@ -237,7 +249,7 @@ export class Guard {
   async #applyTables(wanted: RenderedTable[], models: readonly Model[]): Promise<RenderedTable[]> {
     const { name } = this;
     const nft = new Nft();
-    const tables = await nft.apply(scriptOf(wanted)).then(
+    const tables = await applyOver(nft, wanted).then(
       () => wanted,
       async (err: unknown) => {
         // What keeps the machine closed must not depend on what only newer kernels have.
@@ -246,7 +258,7 @@ export class Guard {
           models.map((model) => ({ ...model, revoked: [] })),
         );
         if (scriptOf(basic) === scriptOf(wanted)) throw err;
-        await nft.apply(scriptOf(basic));
+        await applyOver(nft, basic);
         logger("firewall").warn(OLD_KERNEL, { err });
         return basic;
       },
