@@ -265,6 +265,11 @@ test("a node port without pods is a fault, since nothing reports its failures", 
   expect(messagesOf(snapshotOf([deployment, service]))).toHaveLength(1);
 });
 
+test("pods that are gone before the news of their Deployment's rollout are no fault", () => {
+  const [deployment, service] = app("a", podSpec(), running, 2) as [KubeObject, core.Service];
+  expect(messagesOf(snapshotOf([deployment, service, ingress]))).toEqual([]);
+});
+
 test("a CronJob's Service and unbound PVC are no fault between its runs", () => {
   const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "data" } }];
   const template = { metadata: { labels: { app: "a" } }, spec: podSpec({}, { volumes }) };

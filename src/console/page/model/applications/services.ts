@@ -103,6 +103,10 @@ function addAbsentPods(context: Context, box: Box, { source, selector }: Selecti
 const isResting = ({ object }: Workload): boolean =>
   object?.kind === "CronJob" || (object as apps.Deployment | undefined)?.spec.replicas === 0;
 
+/** Its watch can lag behind that of the pods, so a workload is believed while it counts some. */
+const hasPods = ({ object, pods }: Workload): boolean =>
+  pods.some(isActive) || Boolean((object as apps.Deployment | undefined)?.status?.readyReplicas);
+
 function addSelection(context: Context, box: Box, selection: Selection): void {
   const { diagram, snapshot } = context;
   const service = selection.source as core.Service;
@@ -134,8 +138,8 @@ function addSelection(context: Context, box: Box, selection: Selection): void {
   const isIdle =
     snapshot.objects.has("/Pod") &&
     [...arrows].every(
-      ([{ pods }, { to }]) =>
-        !pods.some(isActive) && problemsAt(to).length === 0 && !to.health?.isInProgress,
+      ([workload, { to }]) =>
+        !hasPods(workload) && problemsAt(to).length === 0 && !to.health?.isInProgress,
     );
   const isFault = isIdle && (![...arrows.keys()].every(isResting) || isMissed(context, service));
   for (const [workload, arrow] of arrows) {
