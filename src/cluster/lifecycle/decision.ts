@@ -140,7 +140,11 @@ const startChecks = {
   networks: check("nodes", (start) => !isWorker(start) && isAhead(start), checkAllocation),
   "other machines": check("nodes", isCluster, checkOtherMachines),
   Corefile: check("nodes", servesPods, checkCorefile),
-  Ingresses: check("nodes", (start) => servesPods(start) && isConversion(start), checkIngresses),
+  Ingresses: check(
+    "nodes",
+    (start) => servesPods(start) && (isConversion(start) || isPreview(start)),
+    checkIngresses,
+  ),
   "node files": check(
     "nodes",
     (start) => isPreview(start) || (isConversion(start) && start.replaced !== undefined),

@@ -9,6 +9,7 @@ import { SpecError } from "../../components/model/spec-error.ts";
 import { FORMAT } from "../../migrations/format.ts";
 import { errorMessage } from "../../platform/errors.ts";
 import { readJson } from "../../platform/files.ts";
+import { runningKubunVersion } from "../health/version.ts";
 import { isWorker, openSession } from "../join/worker-dir.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { multiMachineConflict } from "../model/cluster-settings.ts";
@@ -20,6 +21,7 @@ import { refusalToFallBack } from "../model/policy-record.ts";
 import { remedy, remedyLine } from "../model/remedy.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
+import { fetchHealth } from "../processes/status-socket.ts";
 import { chooseProxyMode, mayHavePolicies, proxyModeInputs } from "./proxy-mode.ts";
 import type { Findings, Start } from "./start-request.ts";
 
@@ -98,12 +100,24 @@ export async function checkCorefile(start: Start, findings: Findings): Promise<v
   );
 }
 
+async function warnOfLostHosts(start: Start, findings: Findings): Promise<void> {
+  const { stored, isPreview } = start;
+  if (!isPreview || !stored || !isRunning(stored)) return;
+  const step = await import("../../migrations/cluster/ingress-hosts.ts");
+  const { components } = await fetchHealth(stored);
+  if (!step.servesOtherHosts(runningKubunVersion(components) ?? "")) return;
+  const objects = await orWarning("the Ingresses", findings, readStored(start, step.KEYS));
+  findings.warnings.push(...step.lostHostWarnings(stored, objects ?? new Map()));
+}
+
 export async function checkIngresses(start: Start, findings: Findings): Promise<void> {
   const { stored, spec } = start;
+  if (!stored || !isAddonEnabled(spec, "gateway")) return;
+  await warnOfLostHosts(start, findings);
   const step = await import("../../migrations/cluster/11-gateway-policies.ts");
-  if (!isAddonEnabled(spec, "gateway") || !step.mayBeCutOff(stored!)) return;
+  if (!step.mayBeCutOff(stored)) return;
   const objects = await orWarning("the Ingresses", findings, readStored(start, step.KEYS));
-  const cutOff = step.cutOffBackends(stored!, objects ?? new Map());
+  const cutOff = step.cutOffBackends(stored, objects ?? new Map());
   if (cutOff.length === 0) return;
   const patches = new Set(cutOff.flatMap(({ patch }) => (patch ? remedyLine(patch) : [])));
   const commands = isRunning(stored)
