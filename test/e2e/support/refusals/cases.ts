@@ -467,7 +467,7 @@ export const cases: Record<CheckName, readonly Case[]> = {
       running: `mkdir cut; head -c -1000 ${executable} >cut/kubun; chmod +x cut/kubun
         echo 'PATH=$PWD/cut:$PATH' >environment`,
       refusal: /the kubun executable is damaged/,
-      remedy: { words: [/install it again/, `cp ${executable} cut/kubun`] },
+      remedy: { words: [/install it again/, `install ${executable} cut/kubun`] },
     },
   ],
   "kube-proxy": [
