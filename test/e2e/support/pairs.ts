@@ -223,6 +223,7 @@ export class PairHost implements AsyncDisposable {
   async #expectPurgeLeavesNothing(history: string): Promise<void> {
     const left = await this.#succeed(
       `{ kubun down --name dev --purge; kubun down --name copy --purge; } >&2
+      rm -f dev.backup*
       ${RUNNING_PARTS}
       ls /var/lib/kubun/clusters | grep -vx seed || true
       grep kubun-dev ~/.kube/config || true`,
