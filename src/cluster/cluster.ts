@@ -1,5 +1,6 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
 
+import { urlPort } from "../platform/url-port.ts";
 import { explainSlowStart } from "./health/conflicts.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
@@ -68,6 +69,7 @@ async function runSteps(
   using _ = explainSlowStart({ ...start.cluster, hostCidr }, start.progress);
   preloadFirstNode(start, machine);
   const plane = await startControlPlaneStep(start, machine);
+  if (!start.cluster.port) await machine.guardChosenPort?.(urlPort(plane.server));
   const earlyNode = await start.distribution
     .controlPlane(start.dir)
     .waitForApi(start, machine, plane);

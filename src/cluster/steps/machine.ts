@@ -10,7 +10,7 @@ import { guardJoinedMachine, installGuard } from "../machine/guard.ts";
 import { hostCidrOf, hostNetworkOf } from "../machine/hosts/addresses.ts";
 import { hostBridge, keepHostNamespaces } from "../machine/hosts/namespaces.ts";
 import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
-import { joinedAddress, roleOf } from "../model/cluster-file.ts";
+import { type ClusterFile, joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import { sharedHosts } from "../node/node-hosts.ts";
@@ -51,7 +51,7 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
     ...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []),
     ...(hosts ? [hostBridge(cluster.id)] : []),
   ];
-  const guard = links.length > 0 ? await closeMachine(context, network, links, hosts) : undefined;
+  const guard = links.length > 0 ? await closeMachine(cluster, network, links, hosts) : undefined;
   if (nodeIp) await ensurePodBridge(cluster, firstNode(context));
   // Create the hosts' bridge now, because the API server may listen on its address.
   if (hosts)
@@ -64,11 +64,16 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
     hosts,
     nodeHosts,
     firewallOpened: links.length > 0 ? openFirewall(context, network, hosts, guard) : undefined,
+    async guardChosenPort(port) {
+      if (links.length > 0) await closeMachine({ ...cluster, port }, network, links, hosts);
+      // The reconciler may just be applying the earlier settings.
+      await guard?.ensure();
+    },
   };
 }
 
 const closeMachine = (
-  { cluster }: StartupContext,
+  cluster: ClusterFile,
   network: PodNetwork | undefined,
   links: readonly string[],
   hosts: PreparedMachine["hosts"],

@@ -126,6 +126,8 @@ export interface PreparedMachine {
   nodeHosts: NodeHosts;
   /** Replaces the start of the control plane on the machine itself. */
   startControlPlane?(): Promise<ControlPlane>;
+  /** Claims and opens the port that the API server has got in place of 0. */
+  guardChosenPort?(port: number): Promise<void>;
   /** Forwards ports from the machine to a cluster that has a network of its own. */
   publishPorts?(plane: ControlPlane): Promise<PublishedPorts>;
 }

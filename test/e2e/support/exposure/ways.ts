@@ -21,7 +21,7 @@ export interface Way {
 }
 
 const UP = "kubun up --detach --kubeconfig $KUBECONFIG";
-const HELD = "until [ -e held ]; do sleep 0.1; done";
+const HELD = "until [ -e held ]; do kill -0 $! || { cat *.log; exit 1; }; sleep 0.1; done";
 const run = (flags: string): string =>
   `kubun run ${flags} -- sh -c 'cp $KUBECONFIG ~/kubeconfig; touch held; exec sleep infinity' >run.log 2>&1 &
   ${HELD}`;
