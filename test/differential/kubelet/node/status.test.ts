@@ -99,12 +99,11 @@ testBoth("a resolv.conf with too many search domains is an Event", async (subjec
 });
 
 testBoth("a pod that a client sets to Failed keeps its message", async (subject) => {
-  const { runtime } = await subject.start();
-  const { uid } = (await subject.run({ name: "p" })).metadata;
+  await subject.start();
+  await subject.run({ name: "p" });
   await subject.api.patch({ ...podTarget("p"), subresource: "status" }, "merge", {
     status: { phase: "Failed", message: "by hand" },
   });
-  runtime.exit(uid!, "c", 1);
   const { status } = await until("the final status", async () => {
     const found = await subject.pod("p");
     return found.status?.containerStatuses?.[0]?.state?.terminated && found;
