@@ -255,7 +255,7 @@ for (const { name, command, definition, refused, asCommand, asManifest } of case
           resources.adopt(new ComponentGroup(), (group) => group.stop()),
         ),
       );
-      if (inManifest.includes("is not supported in a kind cluster")) {
+      if (/is not supported( in a kind cluster|: the cluster's)/.test(inManifest)) {
         refusals.push(flag);
         continue;
       }
