@@ -74,6 +74,8 @@ add_neighbor() {
     ip link set far0 netns $!
     nsenter -t $! -n sh -ec "ip link set far0 up; ip addr add 198.51.100.1/24 dev far0
       ip route add default via 198.51.100.2"'
+  # The kernel reports a link's carrier up to a second late.
+  retry sh -c 'ip -brief address show eth0 | grep -qw UP'
 }
 
 neighbor_connects() {
