@@ -57,11 +57,10 @@ async function noteOutsideVolumes(
   await using held = new AsyncDisposableStack();
   const copied = new Set(survey.volumes(await findSources(clone, cluster, survey, held)).held);
   const outside = names.filter((name) => !copied.has(name));
-  const outcome = cluster.isolateNodes
-    ? "is outside the provisioner's default directory and was not copied"
-    : "is not in the source's directory and was not copied";
   if (outside.length > 0)
-    note(`The data of ${plural(outside.length, "volume")} ${outcome}: ${outside.join(", ")}.`);
+    note(
+      `The data of ${plural(outside.length, "volume")} is not in the source's directory and was not copied: ${outside.join(", ")}.`,
+    );
 }
 
 /** Returns a description of what was copied. */
