@@ -1,14 +1,10 @@
 // Which certificate each host gets from the `tls` entries of Ingresses. An entry reaches only the
 // hosts for which its own Ingress has a rule.
 import type * as networking from "../../api/gen/networking/v1.ts";
-import { wildcardOf } from "../model/hostnames.ts";
+import { hostsOf, wildcardOf } from "../model/hostnames.ts";
 import type { Certificate } from "../model/table.ts";
 import type { Snapshot } from "./model.ts";
 import { isProblem, resolveSecret } from "./references.ts";
-
-/** The hosts of an Ingress's rules, with "" for every host. */
-export const hostsOf = ({ spec }: networking.Ingress): string[] =>
-  spec?.rules?.length ? spec.rules.map(({ host = "" }) => host) : [""];
 
 const covers = (pattern: string, host: string): boolean =>
   pattern === "" || pattern === host || pattern === wildcardOf(host);

@@ -3,7 +3,7 @@
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { keyOf } from "../../client/resources.ts";
 import { UnsupportedValue } from "../model/errors.ts";
-import { wildcardOf } from "../model/hostnames.ts";
+import { hostsOf, wildcardOf } from "../model/hostnames.ts";
 import { ingresses } from "../model/ownership.ts";
 import { percentEncode } from "../model/paths.ts";
 import type {
@@ -18,7 +18,7 @@ import type {
 import { compileTemplate } from "../model/template.ts";
 import { foreignAnnotations, isCanary } from "./annotations.ts";
 import { type ClosedHost, closedHosts } from "./closed-hosts.ts";
-import { hostsOf, IngressCertificates } from "./ingress-certificates.ts";
+import { IngressCertificates } from "./ingress-certificates.ts";
 import {
   invalidRegexFallbackPath,
   literalPath,

@@ -1,5 +1,10 @@
 // Hostname patterns: "shop.example.com", "*.example.com" for any number of labels, and "" for every
 // host.
+import type * as networking from "../../api/gen/networking/v1.ts";
+
+/** The hosts of an Ingress's rules, with "" for every host. */
+export const hostsOf = ({ spec }: networking.Ingress): string[] =>
+  spec?.rules?.length ? spec.rules.map(({ host = "" }) => host) : [""];
 
 const covers = (pattern: string, other: string): boolean =>
   pattern === "" || pattern === other || (pattern[0] === "*" && other.endsWith(pattern.slice(1)));

@@ -3,7 +3,7 @@
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { classNameOf, ingressFilter } from "../../api/rules/ingress-classes.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { intersects } from "../../gateway/model/hostnames.ts";
+import { hostsOf, intersects } from "../../gateway/model/hostnames.ts";
 
 /** The stored objects that `lostHostWarnings` reads. */
 export const KEYS = /^(ingress|ingressclasses)\//;
@@ -12,15 +12,14 @@ export const servesOtherHosts = (kubunVersion: string): boolean =>
   /^0\.(\d|10)\./.test(kubunVersion);
 
 /** "" is every host. In ingress-nginx's classes, a rule without a host brings no other. */
-function hostsOf(ingress: networking.Ingress): string[] {
-  const { rules } = ingress.spec ?? {};
-  const hosts = rules?.length ? rules.map(({ host = "" }) => host) : [""];
+function servedHostsOf(ingress: networking.Ingress): string[] {
+  const hosts = hostsOf(ingress);
   return classNameOf(ingress)?.includes("nginx") ? hosts.filter(Boolean) : hosts;
 }
 
 const isCatchAll = (ingress: networking.Ingress): boolean =>
   ingress.spec?.defaultBackend !== undefined &&
-  (!ingress.spec.rules?.length || hostsOf(ingress).includes(""));
+  (!ingress.spec.rules?.length || servedHostsOf(ingress).includes(""));
 
 /** @param objects by key below the prefix */
 export function lostHostWarnings(
@@ -39,7 +38,7 @@ export function lostHostWarnings(
     const title = `warning: after the upgrade, the Ingress ${metadata.namespace}/${metadata.name}`;
     const lost = new Set(tls.flatMap(({ hosts = [] }) => hosts))
       .values()
-      .filter((named) => !hostsOf(ingress).some((host) => intersects(host, named)));
+      .filter((named) => !servedHostsOf(ingress).some((host) => intersects(host, named)));
     return [
       ...lost.map((host) => `${title} gives ${host} no certificate: add a rule for that host`),
       ...(defaultBackend && !hasCatchAll
