@@ -1,8 +1,8 @@
 import { expect, mock, test } from "bun:test";
 import { hash } from "node:crypto";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
-import { decodeArchive, encodeArchive, NotABackup } from "./archive.ts";
-import type { BackupPart } from "./state.ts";
+import { decodeArchive, encodeArchive, NotABackup, readOutline } from "./archive.ts";
+import type { BackupPart, IndexPart } from "./state.ts";
 
 const FILE_HEADER = 12;
 const FRAME_HEADER = 36;
@@ -115,4 +115,48 @@ test("a refused file is closed", async () => {
 test("frames that are compressed at once do not share a buffer", async () => {
   const parts = [header(), ...Array.from({ length: 12 }, (_, i) => chunk(2 ** 20 + i, i))];
   expect(Bun.deepEquals(await decode(...(await piecesOf(...parts))), parts)).toBe(true);
+});
+
+const volumes = (length: number): IndexPart[] =>
+  Array.from({ length }, (_, size) => ({ type: "volume", name: `pvc-${size}`.repeat(20), size }));
+
+/** Also returns the number of reads of the file's end. */
+async function outlineOf(file: Buffer) {
+  const tail = mock(async (length: number) => file.subarray(-length));
+  return { ...(await readOutline(stream([file]), tail, "FILE")), reads: tail.mock.calls.length };
+}
+
+test.each([
+  [0, 1],
+  [2, 1],
+  [1000, 2],
+])("an index of %d volumes is found with %d reads of the file's end", async (length, reads) => {
+  const index = volumes(length);
+  const file = await encode(header(), chunk(3), ...index);
+  expect<unknown>(await outlineOf(file)).toEqual({ header: header(), index, reads });
+});
+
+test("a damaged or missing index is not taken for an empty one", async () => {
+  const file = await encode(header(), ...volumes(1));
+  const changed = Buffer.from(file.with(-10, file.at(-10)! ^ 1));
+  for (const damaged of [changed, file.subarray(0, -1)])
+    await expect(outlineOf(damaged)).rejects.toThrow("its index does not match");
+});
+
+test("format 4 has no index", async () => {
+  const parts = [header(), chunk(3)];
+  const file = Buffer.concat(await Array.fromAsync(encodeArchive(stream(parts), 4)));
+  expect(await decode(file)).toEqual(parts);
+  expect<unknown>(await outlineOf(file)).toEqual({ header: header(), index: undefined, reads: 0 });
+});
+
+test("a file is closed once its header is read", async () => {
+  const file = await encode(header());
+  const close = mock();
+  async function* download(): AsyncGenerator<Uint8Array> {
+    using _ = { [Symbol.dispose]: close };
+    yield file;
+  }
+  await readOutline(download(), async () => file, "FILE");
+  expect(close).toHaveBeenCalled();
 });

@@ -11,7 +11,7 @@ import { historyOf } from "./retention.ts";
 import { Bucket } from "./s3/bucket.ts";
 import { MockS3 } from "./s3/testing.ts";
 import type { BackupPart, IndexPart } from "./state.ts";
-import { note, removeTemporaries, settings, stream, temporary } from "./testing.ts";
+import { bytes, newBackup, removeTemporaries, settings, stream, temporary } from "./testing.ts";
 
 const s3 = await MockS3.start();
 afterAll(async () => {
@@ -20,7 +20,10 @@ afterAll(async () => {
   await s3[Symbol.asyncDispose]();
 });
 
-/** SIZE of the one volume, SIZE@BIRTH, "missing", "bare" without volumes, or another cluster's #ID. */
+/**
+ * SIZE of the one volume, SIZE@BIRTH, "missing", "no image" with an empty volume, "bare" without
+ * volumes, or another cluster's #ID.
+ */
 type Step = number | string;
 
 let time = Date.UTC(2030, 0);
@@ -41,10 +44,14 @@ async function backUp(location: BackupLocation, step: Step, version: number, nam
     step === "missing"
       ? { type: "missing", name: "v", why: "" }
       : { type: "volume", name: "v", size: size!, ages };
-  const index = header.hasVolumes ? [part] : [];
+  const index: IndexPart[] = header.hasVolumes ? [part] : [];
+  if (step === "no image") index.push({ type: "missing images", names: ["x:1"], why: "" });
   const content = encodeArchive(stream<BackupPart>(header, ...index));
   const contents = () => contentsOf({ header, index });
-  await writeNamedBackup(location, name, { clusterId: id, content, contents }, note);
+  const notes: string[] = [];
+  const backup = { clusterId: id, content, contents };
+  const written = await writeNamedBackup(location, name, backup, (line) => notes.push(line));
+  return { written, notes };
 }
 
 /** Returns each file without its time, and the number of the step that it is from. */
@@ -67,6 +74,7 @@ describe.each([
   test.each<[string, Step[], string]>([
     ["replaces one with less than twice its data", [0, 100, 51], "f=3"],
     ["leaves the good one if it fails", [100, "missing", "missing"], "f=1 f.incomplete=3"],
+    ["leaves one with more data if an image is missing", [100, "no image"], "f=1 f.incomplete=2"],
     ["replaces both once it succeeds", [100, "missing", 100], "f=3"],
     ["replaces an incomplete one", ["missing", "missing"], "f=2"],
     ["keeps the last one before a volume was emptied", [100, 100, 0, 0], "f=4 f.replaced=2"],
@@ -107,4 +115,74 @@ test("a link stays, and copies are kept beside the file behind it", async () => 
     true,
     2,
   ]);
+});
+
+test.each<[Step[], RegExp, RegExp]>([
+  [[100], /^f$/, /^$/],
+  [[100, 100], /^f$/, /^$/],
+  [
+    [100, 0],
+    /^f$/,
+    /f was the last backup that has the volume v from before .* kept as .*f\.replaced-/,
+  ],
+  [[100, "bare"], /^f$/, /f had parts that the new backup lacks/],
+  [[100, "#b"], /^f$/, /f was another cluster's backup/],
+  [[100, "missing"], /^f\.incomplete-\d+$/, /f is unchanged, because the new backup is incomplete/],
+  [[100, "missing", 100], /^f$/, /^Deleted .*f\.incomplete-\d+, which the new backup replaces\.$/],
+])("after the backups %j, the user learns where each one is", async (steps, name, message) => {
+  const location = inDirectory();
+  for (const step of steps.slice(0, -1)) await backUp(location, step, 0);
+  const { written, notes } = await backUp(location, steps.at(-1)!, 0);
+  expect(written).toMatch(name);
+  expect(notes.join("\n")).toMatch(message);
+});
+
+test("a file that is no backup is set aside, even for an incomplete one, and never deleted", async () => {
+  const location = inDirectory();
+  await location.write("f", stream(bytes("a letter")));
+  expect(await backUp(location, "missing", 1)).toEqual({
+    written: "f",
+    notes: [expect.stringContaining("was not a backup that can be read")],
+  });
+  await backUp(location, 100, 2);
+  expect(await location.list()).toHaveLength(2);
+});
+
+test("the backups of similar names are left alone", async () => {
+  const location = inDirectory();
+  const names = ["a.b", "a.b.old", "a.b.replaced-1.old", "axb.replaced-1", "xa.b.replaced-1"];
+  for (const name of [...names, "a.b"]) await backUp(location, 100, 1, name);
+  expect((await location.list()).sort()).toEqual(names);
+});
+
+describe("with credentials that cannot read", () => {
+  const head = async () => undefined;
+  const write = (location: BackupLocation) =>
+    writeNamedBackup(location, "f", newBackup(stream(bytes("new"))), () => {});
+
+  test("a new file is written", async () => {
+    const location = inDirectory();
+    expect(await write({ ...location, head })).toBe("f");
+    expect(String(await location.head("f", 9))).toBe("new");
+  });
+
+  test.each<[string, (location: BackupLocation) => Partial<BackupLocation>]>([
+    ["is not listed", () => ({ list: async () => [] })],
+    [
+      "the server would overwrite",
+      (real) => ({ write: (name, content) => real.write(name, content) }),
+    ],
+  ])("a file that %s is not replaced", async (_, quirks) => {
+    const location = inDirectory();
+    await location.write("f", stream(bytes("old")));
+    await expect(write({ ...location, head, ...quirks(location) })).rejects.toThrow(
+      "exists and cannot be read",
+    );
+    expect(String(await location.head("f", 9))).toBe("old");
+  });
+
+  test("another failure keeps its message", async () => {
+    const full = () => Promise.reject(new Error("no space"));
+    await expect(write({ ...inDirectory(), head, write: full })).rejects.toThrow("no space");
+  });
 });

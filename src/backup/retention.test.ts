@@ -1,11 +1,11 @@
 // Generates histories of a cluster, and checks each prune against what the backups really hold. The
 // rules are those of docs/reference/backup.md.
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { FORMAT } from "../migrations/format.ts";
 import { rounds, seed, seeded } from "../testing/seed.ts";
 import { AgeMeter } from "./ages.ts";
 import { contentsOf } from "./contents.ts";
-import { hasSameParts, historyOf, type Stored, selectObsolete } from "./retention.ts";
+import { hasAllParts, hasSameParts, historyOf, type Stored, selectObsolete } from "./retention.ts";
 import type { BackupHeader, SavedVolume } from "./state.ts";
 
 const DAY = 86_400_000;
@@ -190,4 +190,148 @@ test("no backup gives way to those that hold less, and the kept ones stay bounde
   for (let from = seed; from < seed + rounds(100); from++)
     for (const rule of new History(from).broken) firstSeeds.getOrInsert(rule, from);
   expect(Object.fromEntries(firstSeeds)).toEqual({});
+});
+
+/** The volume v as SIZE@BIRTH, as a SIZE without times of birth, or "deleted" or "unread". */
+type State = string | number;
+
+function backupOn(day: number, state: State, fields: Partial<BackupHeader> = {}): Stored {
+  const [size, born] = String(state).split("@").map(Number) as [number, number?];
+  const isHeld = !Number.isNaN(size);
+  const header = {
+    cluster: { format: FORMAT },
+    takenAt: new Date(day * DAY).toISOString(),
+    hasVolumes: true,
+    volumes: { held: isHeld ? ["v"] : [], absent: state === "unread" ? ["v"] : [], lost: [] },
+    ...fields,
+  } as BackupHeader;
+  const record: SavedVolume =
+    born === undefined
+      ? { type: "volume", name: "v", size }
+      : recordOf("v", new Map([[born, size]]));
+  return { ...contentsOf({ header, index: isHeld ? [record] : [] }), name: `${day}` };
+}
+
+/** Prunes after each backup, and returns the days that remain. */
+function daysAfter(states: Record<number, State>, keep = 1): number[] {
+  let kept: Stored[] = [];
+  for (const [day, state] of Object.entries(states)) {
+    const newest = backupOn(Number(day), state, historyOf(kept, keep));
+    const { obsolete } = selectObsolete(newest, kept, keep, hasSameParts);
+    kept = [newest, ...kept.filter(({ name }) => !obsolete.includes(name))];
+  }
+  return kept.map(({ name }) => Number(name)).reverse();
+}
+
+const daily = (...states: State[]): Record<number, State> => ({ ...states });
+
+test.each<[string, Record<number, State>, number[]]>([
+  ["exactly half of its size is a loss", daily(100, 50), [0, 1]],
+  ["more than half is none", daily(100, 51), [1]],
+  ["small losses do not add up", daily(100, 60, 40, 30), [3]],
+  ["sizes decide if only one backup has times of birth", daily("100@1", 100, "100@2"), [2]],
+  ["an empty volume has nothing to lose", daily(0, 0, "deleted"), [2]],
+  ["a loss is kept without a time limit", { 0: 100, 1: 0, 50: 0, 99: 0 }, [0, 99]],
+  ["growth does not undo a loss", daily(100, 10, 100, 100, 100), [0, 4]],
+  [
+    "a volume that cannot be read is kept without a time limit",
+    { 0: 100, 1: "unread", 50: "unread" },
+    [0, 50],
+  ],
+  [
+    "a deleted volume is kept with its earlier states",
+    daily(100, 10, "deleted", "deleted"),
+    [0, 1, 3],
+  ],
+  [
+    "the 14 days begin with the deletion",
+    { 0: 100, 1: 0, 20: 0, 30: "deleted", 43: "deleted" },
+    [0, 20, 43],
+  ],
+  ["the 14 days end", { 0: 100, 1: 0, 20: 0, 30: "deleted", 43: "deleted", 44: "deleted" }, [44]],
+  [
+    "of equal states, the first and the last three stay",
+    daily("9@1", "9@2", "9@3", "9@4", "9@5", "9@6", "9@7"),
+    [0, 3, 4, 5, 6],
+  ],
+  [
+    "the first state goes after 14 days, and the largest stays",
+    { ...daily("1@1", "9@2", "1@3", "1@4", "1@5", "1@6", "1@7"), 30: "1@7" },
+    [1, 3, 4, 5, 30],
+  ],
+])("with --keep 1, %s", (_, states, days) => expect(daysAfter(states)).toEqual(days));
+
+test("a backup within the count stands in for the earlier ones that it covers", () =>
+  expect(daysAfter(daily(100, 60, 40), 2)).toEqual([1, 2]));
+
+describe("a prune after several backups", () => {
+  const select = (...all: Stored[]) => {
+    const [newest, ...others] = all.toReversed();
+    const { obsolete, spared } = selectObsolete(newest!, others, 1, hasAllParts);
+    return { obsolete, spared: Object.fromEntries(spared) };
+  };
+  const shrunk = "has the volume v from before it lost or replaced most of its data";
+
+  test("keeps a backup that only deleted ones would cover", () =>
+    expect(select(backupOn(0, 100), backupOn(1, 60), backupOn(2, 40))).toEqual({
+      obsolete: ["1"],
+      spared: { 0: shrunk },
+    }));
+
+  test("says why each one stays", () => {
+    const withShop = backupOn(0, 0, { namespaceUids: [["shop", "1"]] });
+    expect(
+      select(withShop, backupOn(1, 100), backupOn(2, 0), backupOn(3, "deleted")).spared,
+    ).toEqual({
+      0: "has the namespace shop from before its deletion",
+      1: "has the volume v",
+      2: "was taken before the volume v was deleted",
+    });
+  });
+
+  test("does not start the 14 days with a backup that has fewer parts", () => {
+    const bare = backupOn(1, "deleted", { hasVolumes: false });
+    expect(select(backupOn(0, 100), bare, backupOn(30, "deleted")).obsolete).toEqual(["1"]);
+  });
+
+  test("keeps the last backup without an index, unless this kubun wrote it", () => {
+    const earlier = (day: number, version: string): Stored => ({
+      ...contentsOf({ header: backupOn(day, 1, { version }).header, index: undefined }),
+      name: `${day}`,
+    });
+    const newest = backupOn(3, 100, { version: "2" });
+    expect(select(earlier(0, "1"), earlier(1, "1"), earlier(2, "2"), newest)).toEqual({
+      obsolete: ["0", "2"],
+      spared: { 1: "kubun 1 can restore" },
+    });
+    expect(select(earlier(2, "2"), { ...backupOn(3, 0), header: newest.header }).obsolete).toEqual(
+      [],
+    );
+  });
+
+  test("needs no earlier backup for an image that another machine has sent", () => {
+    const old = backupOn(0, 1, { images: { held: ["x:1"], absent: [] } });
+    const { header } = backupOn(1, 1, { images: { held: ["y:1"], absent: ["x:1"] } });
+    const withImages = (...references: string[]): Stored => ({
+      ...contentsOf({
+        header,
+        index: [
+          { type: "volume", name: "v", size: 1 },
+          { type: "images", names: [], references },
+        ],
+      }),
+      name: "1",
+    });
+    expect(select(old, withImages("x:1")).obsolete).toEqual(["0"]);
+    expect(select(old, withImages()).spared).toEqual({ 0: "has the image x:1" });
+  });
+});
+
+test("a named backup replaces only one that has no further part", () => {
+  const kinds = ["", "v", "i", "vi"];
+  const headerOf = (kind: string) =>
+    ({ hasVolumes: kind.includes("v"), hasImages: kind.includes("i") }) as BackupHeader;
+  expect(
+    kinds.map((newest) => kinds.filter((old) => hasAllParts(headerOf(newest), headerOf(old)))),
+  ).toEqual([[""], ["", "v"], ["", "i"], kinds]);
 });

@@ -1,11 +1,16 @@
 // Small clusters and their backups, for the tests of this directory.
+import { spyOn } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import type * as core from "../api/gen/core/v1.ts";
+import { LOCAL_PROVISIONER } from "../api/rules/local-volumes.ts";
 import type { StoreClient } from "../client/etcd/store-client.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import type { StoredObject } from "../cluster/model/stored-object.ts";
+import { realClock, SimulatedClock } from "../platform/time/clock.ts";
+import { nextTurn } from "../platform/time/timers.ts";
 import { Store } from "../store/mod.ts";
 import { decodeArchive, encodeArchive } from "./archive.ts";
 import { contentsOf } from "./contents.ts";
@@ -54,6 +59,39 @@ export const storedObject = (path: string, value: string | object): StoredObject
   modRevision: 1,
   version: 1,
   isLeased: false,
+});
+
+const HOSTNAME_LABEL = "kubernetes.io/hostname";
+
+export const nodeNamed = (
+  name: string,
+  ready: core.ConditionStatus = "True",
+  images: string[] = [],
+): core.Node => ({
+  metadata: { name, labels: { [HOSTNAME_LABEL]: name } },
+  spec: {},
+  status: { conditions: [{ type: "Ready", status: ready }], images: [{ names: images }] },
+});
+
+/** A bound volume of the default StorageClass. */
+export const localVolume = (
+  name: string,
+  node: string,
+  spec: core.PersistentVolumeSpec = {},
+): core.PersistentVolume => ({
+  metadata: { name, annotations: { "pv.kubernetes.io/provisioned-by": LOCAL_PROVISIONER } },
+  spec: {
+    local: { path: `/old/node/volumes/${name}` },
+    nodeAffinity: {
+      required: {
+        nodeSelectorTerms: [
+          { matchExpressions: [{ key: HOSTNAME_LABEL, operator: "In", values: [node] }] },
+        ],
+      },
+    },
+    ...spec,
+  },
+  status: { phase: "Bound" },
 });
 
 /** An EncryptionConfiguration for Secrets, with a key that is derived from its name. */
@@ -131,4 +169,21 @@ export async function restore(
   const dir = new DataDir(path);
   await writeState(decodeArchive(stream(file), "the file"), dir, { note, emptyVolumes });
   return dir;
+}
+
+/** Skips the waits of `work`, which must wait for nothing but the real clock. */
+export async function withoutDelays<T>(
+  work: () => Promise<T>,
+  clock = new SimulatedClock(),
+): Promise<T> {
+  const after = realClock.after.bind(realClock);
+  // The stores of earlier test files have background timers.
+  using _after = spyOn(realClock, "after").mockImplementation((delay, run, options) =>
+    options?.ref === false ? after(delay, run, options) : clock.after(delay, run),
+  );
+  using _elapsed = spyOn(realClock, "elapsed").mockImplementation(() => clock.elapsed());
+  const result = work();
+  const ended = Promise.allSettled([result]);
+  while (!(await Promise.race([ended, nextTurn()]))) clock.advance(clock.nextTimerDelay ?? 0);
+  return await result;
 }

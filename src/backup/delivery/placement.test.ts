@@ -33,6 +33,13 @@ describe("a restored volume", () => {
       [tainted, node("b"), node("a", "False")],
       "b",
     ],
+    ["takes the first of equal nodes", anywhere, [node("b"), node("a"), node("c")], "a"],
+    [
+      "accepts a taint that its pod tolerates",
+      { ...anywhere, tolerations: [{ operator: "Exists" }] },
+      [tainted],
+      "own",
+    ],
     ["follows its pod's selector", onB, [node("own"), node("b")], "b"],
     ["waits for a node that its pod accepts", onB, [node("own")], undefined],
   ])("%s", (_, pod, nodes, expected) => {
@@ -53,5 +60,55 @@ describe("a restored volume", () => {
       { ...pod, spec: {} },
     ];
     expect<unknown>(usersOf(volume, objects as KubeObject[])).toEqual([onB, spec]);
+  });
+
+  test("needs a node that suits all its pods", () => {
+    const nodes = [node("own"), node("b")];
+    expect(placeVolume(volume, [anywhere, onB], nodes, ["own"]).node).toBe(nodes[1]!);
+  });
+
+  test("keeps an affinity that matches, and otherwise names the node's hostname", () => {
+    const renamed = {
+      metadata: { name: "b", labels: { "kubernetes.io/hostname": "host" } },
+      spec: {},
+    };
+    expect(onNode(unplaced, node("b"))).toEqual(unplaced);
+    expect(hostnameOf(onNode(volume, renamed))).toBe("host");
+  });
+
+  const mounting = (claimName: string) => ({
+    volumes: [{ name: "tmp" }, { name: "a", persistentVolumeClaim: { claimName } }],
+  });
+  const template = { spec: mounting("data-db-0") };
+  const owned = { ownerReferences: [{ uid: "1" }] };
+  const claiming = (...names: string[]) => ({
+    template: { spec: {} },
+    volumeClaimTemplates: names.map((name) => ({ metadata: { name } })),
+  });
+
+  test.each<[string, string, object, object, boolean]>([
+    ["a ReplicaSet of its own", "ReplicaSet", {}, { template }, true],
+    ["a Deployment's revision", "ReplicaSet", owned, { template }, false],
+    ["an operator's Deployment", "Deployment", owned, { template }, true],
+    ["a StatefulSet with two volumes", "StatefulSet", {}, claiming("logs", "data"), true],
+    ["another StatefulSet", "StatefulSet", { name: "web" }, claiming("data"), false],
+    ["a pod with another PVC", "Pod", {}, mounting("logs"), false],
+    [
+      "the pod of an ephemeral volume",
+      "Pod",
+      { name: "data" },
+      { volumes: [{ name: "db-0", ephemeral: {} }] },
+      true,
+    ],
+    ["an object without pods", "Service", {}, {}, false],
+  ])("knows whether %s uses it", (_, kind, fields, spec, isUser) => {
+    const apiVersion = /^(Pod|Service)$/.test(kind) ? "v1" : "apps/v1";
+    const object = {
+      apiVersion,
+      kind,
+      metadata: { name: "db", namespace: "team", ...fields },
+      spec,
+    };
+    expect(usersOf(volume, [object])).toHaveLength(isUser ? 1 : 0);
   });
 });

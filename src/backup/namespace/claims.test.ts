@@ -1,6 +1,12 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { type ClaimDecision, type ClaimState, decideClaim, podsHolding } from "./claims.ts";
+import {
+  type ClaimDecision,
+  type ClaimState,
+  decideClaim,
+  podsHolding,
+  volumeForCreation,
+} from "./claims.ts";
 
 const deleting = { deletionTimestamp: "2030-01-01T00:00:00Z" };
 
@@ -42,6 +48,27 @@ test.each<[string, Partial<ClaimState>, ClaimDecision]>([
   ["the PVC has another volume", { liveClaim: claim("other") }, "superseded"],
   ["the PV has another PVC", { liveVolume: volume("Retain", { name: "other" }) }, "taken"],
   ["the PV is another namespace's", { liveVolume: volume("Retain", { namespace: "x" }) }, "taken"],
+  [
+    "only a removed node had the data",
+    { liveVolume: released, provisioned: { ...lostNode, hasData: false } },
+    "no data",
+  ],
+  ["a driver is about to delete the PV", { liveVolume: released, provisioned: undefined }, "wait"],
+  [
+    "an NFS volume was retained",
+    { liveVolume: volume("Retain", { uid: "old" }), provisioned: undefined },
+    "rebind",
+  ],
+  [
+    "a PVC holds its deleted PV",
+    { liveClaim: claim("pv"), liveVolume: volume("Delete", { uid: "new" }, deleting) },
+    "keep",
+  ],
+  [
+    "the PV is reserved for the PVC",
+    { liveClaim: claim("pv"), liveVolume: volume("Delete", {}) },
+    "keep",
+  ],
 ])("if %s, the decision is right", (_, state, decision) => {
   const provisioned = { hasData: true, hasLostNode: false };
   const usual = { saved: released, liveClaim: undefined, liveVolume: undefined, provisioned };
@@ -61,4 +88,17 @@ test("a deleted PVC is held by the scheduled pods that use it, and are not being
     pod("ending", "data", "n", deleting),
   ];
   expect(podsHolding(claim("pv", { name: "data" }), pods)).toEqual(["user"]);
+});
+
+test("a restored PV is reserved by its PVC's name, which the controller does not undo", () => {
+  const annotations = { "pv.kubernetes.io/bound-by-controller": "yes", own: "yes" };
+  const kept = { labels: { a: "b" }, finalizers: ["a/b"] };
+  const saved = volume(
+    "Delete",
+    { uid: "old", resourceVersion: "1" },
+    { ...kept, annotations, uid: "1" },
+  );
+  expect(volumeForCreation(saved, undefined)).toEqual(
+    volume("Delete", {}, { ...kept, annotations: { own: "yes" } }),
+  );
 });

@@ -158,3 +158,77 @@ test("a Service gives up its addresses and node ports in turn, but stays headles
   expect(formsFor("10.0.0.1")).toEqual(["10.0.0.1,30001", "30001", "10.0.0.1", ""]);
   expect(formsFor("None").at(-1)).toBe("None");
 });
+
+test("an object comes back if it has an owner that does, or one that the backup lacks", () => {
+  const ownedByBoth = {
+    ownerReferences: ["Pod/done", "Secret/kept"].map((uid) => ({ uid })),
+  };
+  const ofOperator = { apiVersion: "example.com/v1", kind: "Job", uid: "?", controller: true };
+  expect(
+    orderOf(
+      object("Pod/done", undefined, { status: { phase: "Failed" } }),
+      object("ConfigMap/shared", undefined, {}, ownedByBoth),
+      object("ConfigMap/orphan", "Shop/gone"),
+      object("Secret/kept"),
+      object("Pod/custom", undefined, {}, { ownerReferences: [ofOperator] }),
+      object("Pod/bare"),
+      object("Deployment/db", undefined, { spec: { selector: {} } }),
+      object("Endpoints/db"),
+    ),
+  ).toEqual([
+    "ConfigMap/shared ConfigMap/orphan Endpoints/db",
+    "Secret/kept Pod/custom Pod/bare",
+    "Deployment/db",
+  ]);
+});
+
+test("a chain of owners is created from its end, and a late owner stays late", () => {
+  const chain = [object("Shop/top"), object("Shop/mid", "Shop/top"), object("Job/j", "Shop/mid")];
+  expect(orderOf(...chain)).toEqual(["Job/j", "Shop/mid", "Shop/top"]);
+  expect(orderOf(object("Secret/s", "CronJob/c"), object("CronJob/c"), object("Job/j"))).toEqual([
+    "Secret/s",
+    "Job/j",
+    "CronJob/c",
+  ]);
+});
+
+test("a PVC is bound anew, and a token Secret gets a new token", () => {
+  const annotationsOf = (...keys: string[]) => ({
+    annotations: Object.fromEntries(["own", ...keys].map((key) => [key, "yes"])),
+  });
+  const bound = annotationsOf(
+    "pv.kubernetes.io/bind-completed",
+    "pv.kubernetes.io/bound-by-controller",
+    "volume.kubernetes.io/selected-node",
+  );
+  const claim = forCreation(object("PersistentVolumeClaim/a", undefined, {}, bound));
+  const token = { type: "kubernetes.io/service-account-token", data: { token: "1", a: "2" } };
+  const secret = forCreation(
+    object("Secret/a", undefined, token, annotationsOf("kubernetes.io/service-account.uid")),
+  );
+  expect([claim, secret].map(({ metadata }) => metadata.annotations)).toEqual([
+    { own: "yes" },
+    { own: "yes" },
+  ]);
+  expect(secret).toHaveProperty("data", { a: "2" });
+});
+
+test("a Job counts the pods that had just ended, and a custom status comes back as it was", () => {
+  const statusOf = (title: string, rest: object) =>
+    statusFor(object(title, undefined, rest), { metadata: { generation: 1 } }, true);
+  const indexes = { completedIndexes: "0-2", failedIndexes: "3,4" };
+  const uncountedTerminatedPods = { succeeded: ["x"], failed: ["y"] };
+  const status = { ...indexes, succeeded: 2, failed: 1, uncountedTerminatedPods };
+  expect(statusOf("Job/a", { status })).toEqual({ ...indexes, succeeded: 3, failed: 2 });
+  expect(statusOf("Shop/a", { status: { phase: "Open" } })).toEqual({ phase: "Open" });
+  expect(statusOf("Shop/a", {})).toBeUndefined();
+});
+
+test("only a Service has other forms, and only a Job is resumed", () => {
+  const managedFields = [{ manager: "helm" }];
+  const cronJob = object("CronJob/a", undefined, { spec: { suspend: true } }, { managedFields });
+  expect(formsOf(cronJob)).toEqual([cronJob]);
+  expect(finishingPatch(cronJob, undefined)).toEqual({
+    metadata: { labels: { "kubun.dev/restoring": null }, managedFields },
+  });
+});
