@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { describeDenial, mayList, type Rules } from "./access.ts";
+import { allows, describeDenial, mayList, type Rules } from "./access.ts";
 import type { Kind } from "./kind.ts";
 
 const deployments = { group: "apps", plural: "deployments" } as Kind;
@@ -15,6 +15,16 @@ test.each<[Rules, boolean]>([
   [{ incomplete: true }, true],
 ])("the rules %j allow listing Deployments: %p", (rules, isAllowed) => {
   expect(mayList(rules, deployments)).toBe(isAllowed);
+});
+
+test("a rule allows only its own verb, resource and names", () => {
+  const rules = { resourceRules: [{ ...rule, verbs: ["get"], resourceNames: ["web"] }] };
+  expect([
+    allows(rules, "get", deployments, "web"),
+    allows(rules, "get", deployments, "db"),
+    allows(rules, "delete", deployments, "web"),
+    allows(rules, "get", { ...deployments, plural: "daemonsets" }, "web"),
+  ]).toEqual([true, false, false, false]);
 });
 
 test.each([

@@ -53,3 +53,39 @@ test.each([
   const { rows, column } = tableOf(name, type, [received]);
   expect(column.textOf(rows[0]!, 600_000)).toBe(shown);
 });
+
+test.each<[string, string, unknown[], (number | undefined)[]]>([
+  ["Replicas", "string", ["2", "10"], [2, 10]],
+  ["Release", "string", ["2", "1.30"], [undefined, undefined]],
+  ["Cores", "string", ["2", "1.30"], [2, 1.3]],
+  ["Size", "string", ["1.5", "2k"], [1.5, 2000]],
+  ["Size", "string", ["5m", "<none>"], [0.005, undefined]],
+  ["Size", "string", ["5m", "large"], [undefined, undefined]],
+  ["Timeout", "string", ["5m"], [300_000]],
+  ["Version", "string", ["2"], [undefined]],
+  ["Version", "integer", [2], [2]],
+  ["Version", "number", [1.5], [1.5]],
+  ["Ready", "boolean", ["1"], [undefined]],
+  ["Age", "integer", [0], [0]],
+  ["Last Seen", "string", ["5m", "<unknown>"], [360_000, undefined]],
+  ["Synced", "date", ["5m", "never"], [undefined, undefined]],
+])("a minute later, the %s of type %s compares %j as %j", (name, type, values, numbers) => {
+  const { rows, column } = tableOf(name, type, values);
+  expect(rows.map((row) => column.numberOf(row, 60_000))).toEqual(numbers);
+});
+
+const HOUR = 3600;
+
+test.each([
+  ["Age", 3.5 * HOUR, 3.5 * HOUR],
+  ["Age", 3 * HOUR - 2, 3 * HOUR - 2],
+  ["Age", 4 * HOUR + 2, 4 * HOUR + 2],
+  ["Age", 3 * HOUR - 3, 3 * HOUR],
+  ["Age", 4 * HOUR + 3, 3 * HOUR],
+  ["Last Seen", 3.5 * HOUR, 3 * HOUR],
+])("the %s 3h of an object that is %d seconds old counts as %d", (name, age, seconds) => {
+  const { rows, column } = tableOf(name, "string", ["3h"]);
+  const receivedAt = 100 * HOUR * 1000;
+  const row = { ...rows[0]!, receivedAt, createdAt: receivedAt - age * 1000 };
+  expect(column.numberOf(row, receivedAt + 1000)).toBe((seconds + 1) * 1000);
+});

@@ -64,6 +64,7 @@ test.each([
   ["restarts>2|cpu>0.5", "web-db-1 hello-1 site-tier"],
   ["memory-limit>600Mi", "web-db-1 hello-1"],
   ["memory-limit=<none>", "site-tier"],
+  ['restarts>"2"', "web-db-1 site-tier"],
   ["age=15m", "web-1"],
   ["age<14m", "site-tier"],
   ["age>1h30m", "hello-1"],
@@ -97,6 +98,8 @@ test.each([
   ["phase!='not ready'", "b c"],
   ['phase in ("Not ready", "a|b, c")', "a c"],
   ['"t re"', "a"],
+  ["phase=ready", "b"],
+  ["phase=gone", ""],
   ["phase=Not ready", 'Put a value with a space in quotes: phase="not ready".'],
 ])("in the text columns of a custom resource, %p gives %p", (filter, result) => {
   const rows = [
@@ -107,4 +110,10 @@ test.each([
   const definitions = ["Name", "Kubernetes", "Phase"].map((name) => ({ ...columns[0]!, name }));
   const found = filterRows({ rows, columns: columnsOf(definitions, rows), now: 0 }, filter);
   expect(found.problem ?? found.rows.map(({ name }) => name).join(" ")).toBe(result);
+});
+
+test("a value that a row has is not taken for the start of a longer one", () => {
+  const rows = ["a,Ready", "b,Ready soon"].map((cells) => pod(cells, 0, {}));
+  const table = { rows, columns: columnsOf(columns.slice(0, 2), rows), now: 0 };
+  expect(filterRows(table, "status=ready")).toEqual({ rows: [rows[0]!] });
 });

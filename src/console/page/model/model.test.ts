@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { diffLines, hunks } from "../../../platform/diff.ts";
 import { cursorPosition, type OpenApiDocument, type Schema, suggestions } from "./complete.ts";
 import { mergeLines } from "./lines.ts";
-import { threeWayMerge } from "./merge.ts";
+import { differences, mergePatch, threeWayMerge } from "./merge.ts";
 import { formatAge, parseDuration, toneOf } from "./text.ts";
 
 test("a diff reproduces both texts, and is minimal", async () => {
@@ -161,6 +161,29 @@ test("a three-way merge keeps both changes, and names the fields that both have 
       }
     }),
   );
+});
+
+test.each<[unknown, unknown, unknown, [string, unknown[]][]]>([
+  [{ a: { b: [1] } }, { a: { b: [1] } }, {}, []],
+  [{ a: { b: 1, c: 1 } }, { a: { b: 0, c: 1 } }, { a: { b: 0 } }, [["a.b", [1, 0]]]],
+  [{ a: { b: 1 } }, {}, { a: null }, [["a.b", [1, undefined]]]],
+  [{}, { a: { b: 1 } }, { a: { b: 1 } }, [["a.b", [undefined, 1]]]],
+  [{ a: [1, 2] }, { a: [1] }, { a: [1] }, [["a", [[1, 2], [1]]]]],
+  [{ a: { b: 1 } }, { a: "x" }, { a: "x" }, [["a", [{ b: 1 }, "x"]]]],
+  [{ a: "x" }, { a: { b: 1 } }, { a: { b: 1 } }, [["a", ["x", { b: 1 }]]]],
+])("from %j to %j, the merge patch is %j", (from, to, patch, fields) => {
+  expect(mergePatch(from, to)).toEqual(patch);
+  expect(differences(from, to)).toEqual(fields);
+});
+
+test.each([
+  ["0", 0],
+  ["1.5s", 1500],
+  ["1m500ms", 60_500],
+  ["5", undefined],
+  ["5m ago", undefined],
+])("the duration %p has %p milliseconds", (text, ms) => {
+  expect<unknown>(parseDuration(text)).toBe(ms);
 });
 
 test("log lines of several containers are sorted by timestamp", () => {

@@ -76,3 +76,18 @@ test.each<[string, object, core.Pod[], core.Event[], string]>([
     }),
   ).toBe(reason);
 });
+
+test.each([
+  ["pods", { schedulerName: "typo" }, [{ type: "Ready" }], "No scheduler named typo has tried"],
+  ["pods", {}, [], "No scheduler named default-scheduler has tried"],
+  ["pods", { nodeName: "n" }, [], "It has not started yet"],
+  ["pods", {}, [{ type: "Ready" }, { type: "PodScheduled" }], "It has not started yet"],
+  ["boxes.example.com", {}, [], "It has not started yet"],
+])(
+  "only a pod that no scheduler has tried blames one: %s %j %j",
+  (kind, spec, conditions, text) => {
+    const object = { metadata, spec: { containers: [], ...spec }, status: { conditions } };
+    const evidence = { pods: [], warnings: [], now: 0 };
+    expect(reasonOf(kind, object, { label: "Pending", tone: "busy" }, evidence)).toStartWith(text);
+  },
+);

@@ -498,3 +498,194 @@ test("the only pod's failing probe is a failure without an Event too", () => {
   const objects = app("a", probed, podStatus(runningSince(100)), 1);
   expect(causesOf(diagnose(snapshotOf(objects))).map(({ tone }) => tone)).toEqual(["bad"]);
 });
+
+const refusedProbe = (port: number) =>
+  eventOf(
+    "Pod a-0",
+    "Unhealthy",
+    `Readiness probe failed: ${REFUSED.replaceAll(":80", `:${port}`)}`,
+  );
+const unready = podStatus(runningSince(900), { PodReadyToStartContainers: ["True", 899] });
+const scheduled = { ...probed, nodeName: "n" };
+
+/** Whether the pod a-0 is drawn as one that is on its way. */
+const isInProgress = (snapshot: Snapshot): boolean =>
+  [...diagnose(snapshot).podHealth].find(([pod]) => pod.metadata.name === "a-0")![1].isInProgress ??
+  false;
+
+test.each([
+  ["only its metrics port is open, and the probe's is declared", 80, listening("::", 9090), true],
+  ["only another port is open, and the probe's is not declared", 81, listening("::", 80), false],
+  ["only UDP is open", 81, [{ protocol: "UDP" as const, address: "::", port: 53 }], true],
+  ["its node has not told", 81, undefined, true],
+  ["it listens on ::1", 80, [...listening("::1", 80), ...listening("::", 9090)], false],
+  ["it listens on ::1 and more", 80, [...listening("::1", 80), ...listening("0.0.0.0", 80)], true],
+])("whether a pod that refuses its probe is starting, if %s", (_, port, own, isStarting) => {
+  const ports = [{ containerPort: 9090 }, { containerPort: 80 }];
+  const spec = { ...scheduled, containers: [{ name: "c", ports }, { name: "sidecar" }] };
+  const snapshot = snapshotOf(app("a", spec, unready, 1));
+  const sockets = own && { "Pod a-0": own };
+  expect(isInProgress({ ...snapshot, events: [refusedProbe(port)], sockets })).toBe(isStarting);
+});
+
+const pulling = waiting("ContainerCreating");
+
+test.each<[string, object, string[], boolean]>([
+  ["had to wait for a node", pulling, ["FailedScheduling"], true],
+  ["had to wait for a volume", unready, ["FailedMount"], true],
+  [
+    "got a node, but gets no sandbox",
+    pulling,
+    ["FailedScheduling", "FailedCreatePodSandBox"],
+    false,
+  ],
+  ["cannot pull its image", waiting("ErrImagePull"), [], false],
+  ["has an unknown state", { ...unready, reason: "NodeLost" }, [], false],
+  [
+    "waits only for a readiness gate",
+    podStatus({ ...runningSince(900), ready: true }, { ContainersReady: ["True", 900] }),
+    [],
+    false,
+  ],
+])("whether a pod that %s is starting", (_, status, reasons, isStarting) => {
+  const objects = app("a", scheduled, status, 1);
+  objects[2]!.metadata.creationTimestamp = at(890);
+  const events = reasons.map((reason) => eventOf("Pod a-0", reason, "failed"));
+  expect(isInProgress({ ...snapshotOf(objects), events })).toBe(isStarting);
+});
+
+test("a pod without a Deployment gets ten minutes to start", () => {
+  const startedAt = (seconds: number) => {
+    const status = podStatus(runningSince(seconds));
+    return isInProgress(snapshotOf([object("v1", "Pod", "a-0", { spec: scheduled, status })]));
+  };
+  expect([401, 400].map(startedAt)).toEqual([true, false]);
+});
+
+test("a slow start ends with its rollout's failure, or with the pod's deletion", () => {
+  const [deployment, , pod] = app("a", scheduled, unready, 1) as [KubeObject, ...KubeObject[]];
+  const failed = {
+    ...deployment,
+    status: { conditions: [{ type: "Progressing", status: "False" }] },
+  };
+  const deleted = { ...pod, metadata: { ...pod!.metadata, deletionTimestamp: at(910) } };
+  expect([
+    isInProgress(snapshotOf([deployment, pod!])),
+    isInProgress(snapshotOf([failed, pod!])),
+    isInProgress(snapshotOf([deployment, deleted])),
+  ]).toEqual([true, false, false]);
+});
+
+test("a slow pod explains its Deployment's count, and a failing one is its only cause", () => {
+  const objects = app("a", scheduled, unready, 1);
+  expect(messagesOf(snapshotOf(objects))).toEqual([]);
+  const events = [eventOf("Pod a-0", "Unhealthy", "Readiness probe failed: statuscode: 404")];
+  expect(messagesOf({ ...snapshotOf([...objects, app("a").at(-1)!]), events })).toEqual([
+    expect.stringContaining("statuscode: 404"),
+  ]);
+});
+
+const rollingOut = { replicas: 2, readyReplicas: 2, updatedReplicas: 1 };
+
+test.each<[string, object, object, boolean, string[]]>([
+  ["is stuck", {}, rollingOut, false, ["Updating"]],
+  ["is paused", { paused: true }, rollingOut, false, []],
+  ["waits for deletions", { updateStrategy: { type: "OnDelete" } }, rollingOut, false, []],
+  ["is a canary", { updateStrategy: { rollingUpdate: { partition: 1 } } }, rollingOut, false, []],
+  ["is paused, and was refused a pod", { paused: true }, rollingOut, true, ["Updating"]],
+  ["is paused, and lacks a pod", { paused: true }, { readyReplicas: 1 }, false, ["1/2 ready"]],
+])("the marks of a rollout that %s", (_, spec, status, isRefused, labels) => {
+  const [deployment, ...rest] = app("a") as [KubeObject & { spec: object }, ...KubeObject[]];
+  Object.assign(deployment, { spec: { ...deployment.spec, ...spec }, status });
+  const events = isRefused ? [eventOf("Deployment a", "FailedCreate", "exceeded quota")] : [];
+  const causes = causesOf(diagnose({ ...snapshotOf([deployment, ...rest]), events }));
+  expect(causes.map(({ label }) => label)).toEqual(labels);
+});
+
+const NO_ENDPOINTS = "Failed to reach Service shop/a: no ready endpoints";
+
+test.each<[string, string, number, number]>([
+  ["while the pods were stopping", NO_ENDPOINTS, 871, 1],
+  ["before the pods were stopping", NO_ENDPOINTS, 870, 0],
+  ["at a pod that is gone", "Failed to reach Service shop/a at 10.0.0.1:80: refused", 990, 0],
+  ["for another Service", NO_ENDPOINTS.replace("shop/a", "shop/b"), 990, 0],
+])("whether a request that failed %s marks a workload without replicas", (_, failure, time, n) => {
+  const snapshot = snapshotOf([...app("a", podSpec(), running, 0), ingress, sliceOf({}, 900)]);
+  const events = [eventOf("Ingress a", "BackendUnreachable", failure, time)];
+  expect(messagesOf({ ...snapshot, events })).toHaveLength(n);
+});
+
+test("a workload without replicas is a fault if another controller's Ingress leads to it too", () => {
+  const foreign = { ...ingress, metadata: { name: "b", namespace: "shop", uid: "Ingress b" } };
+  const objects = [...app("a", podSpec(), running, 0), ingress, foreign];
+  expect(messagesOf(snapshotOf(objects))).toEqual([expect.stringContaining("has no replicas")]);
+});
+
+const TIMEOUT = "no connection within 5s";
+const BLOCKED = "network policies block the pod";
+
+test.each<[string, boolean, boolean, string[]]>([
+  [TIMEOUT, true, true, []],
+  [TIMEOUT, true, false, []],
+  [TIMEOUT, false, true, ["Unreachable"]],
+  [BLOCKED, true, true, []],
+  [BLOCKED, true, false, ["Blocked"]],
+  [BLOCKED, false, true, ["Blocked"]],
+  ["connection reset", true, true, ["Unreachable"]],
+])("the marks of %p (at a pod: %p, policies known: %p)", (cause, isPod, isKnown, labels) => {
+  const endpoints = [{ addresses: ["10.0.0.1"], targetRef: isPod ? { name: "a-0" } : undefined }];
+  const status = podStatus({ ...runningSince(1), ready: true }, { Ready: ["True", 1] });
+  const slice = sliceOf({ ports: [{ port: 80 }], endpoints });
+  const failure = `Failed to reach Service shop/a at 10.0.0.1:80: ${cause}`;
+  const diagram = diagnose({
+    ...snapshotOf([...app("a", podSpec(), status, 1).slice(1), ingress, slice]),
+    events: [eventOf("Ingress a", "BackendUnreachable", failure)],
+    blockedPorts: isKnown ? [] : undefined,
+  });
+  expect(causesOf(diagram).map(({ label }) => label)).toEqual(labels);
+});
+
+test("a Service without pods is a fault if one of its workloads should have some", () => {
+  const [resting, service] = app("a", podSpec(), running, 0) as [KubeObject, KubeObject];
+  const template = { metadata: { labels: { app: "a" } }, spec: podSpec() };
+  const daemonSet = object("apps/v1", "DaemonSet", "d", { spec: { template }, status: {} });
+  expect(messagesOf(snapshotOf([resting, daemonSet, service]))).toEqual([
+    expect.stringContaining("has no ready endpoints"),
+  ]);
+});
+
+test("a node port is no fault while one pod of a workload without replicas still runs", () => {
+  const [deployment, service] = app("a", podSpec(), running, 0) as [KubeObject, core.Service];
+  service.spec.type = "NodePort";
+  const pods = [app("a", podSpec(), { phase: "Succeeded" })[2]!, app("a")[3]!];
+  expect(messagesOf(snapshotOf([deployment, service, ...pods]))).toEqual([]);
+  expect(messagesOf(snapshotOf([deployment, service, pods[0]!]))).toHaveLength(1);
+});
+
+test.each<[string, string, boolean, number, string]>([
+  ["has lost its volume", "Lost", false, 0, "no longer exists"],
+  ["cannot be provisioned", "Pending", true, 0, "is not bound: no space"],
+  ["keeps a pod waiting", "Pending", false, 1, "is not bound: no PersistentVolume matches it"],
+])("a workload's PVC that %s is marked", (_, phase, hasFailed, replicas, message) => {
+  const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "data" } }];
+  const claim = object("v1", "PersistentVolumeClaim", "data", { spec: {}, status: { phase } });
+  const objects = app("a", podSpec({}, { volumes }), { phase: "Pending" }, replicas);
+  const failure = eventOf("PersistentVolumeClaim data", "ProvisioningFailed", "no space");
+  const snapshot = { ...snapshotOf([...objects, claim]), events: hasFailed ? [failure] : [] };
+  expect(messagesOf(snapshot)).toEqual([expect.stringContaining(message)]);
+});
+
+test.each<[string, object, core.Event[], string]>([
+  ["pulls for too long", pulling, [], "busy"],
+  [
+    "pulls for too long, after waiting for a node",
+    pulling,
+    [eventOf("Pod a-0", "FailedScheduling", "full")],
+    "busy",
+  ],
+  ["cannot mount a volume", pulling, [eventOf("Pod a-0", "FailedMount", "no directory")], "bad"],
+  ["cannot pull its image", waiting("ErrImagePull"), [], "bad"],
+])("the tone of the only pod, which %s", (_, status, events, tone) => {
+  const diagram = diagnose({ ...snapshotOf(app("a", scheduled, status, 1)), events });
+  expect<string[]>(causesOf(diagram).map((cause) => cause.tone)).toEqual([tone]);
+});
