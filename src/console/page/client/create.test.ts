@@ -1,12 +1,14 @@
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import type { TestApiServer } from "../../../testing/api-server.ts";
 import { fetchFrom, startPageCluster } from "../../testing/page-client.ts";
 import { backend } from "../model/backend.ts";
 import type { Kind } from "../model/kind.ts";
 import { LAST_APPLIED } from "../model/overlay.ts";
+import { ApiError } from "./api.ts";
 import { type CreateResult, createAll } from "./create.ts";
 import { discover } from "./discover.ts";
 import { EditError, reviewEdit, yamlOf } from "./edit.ts";
+import { documentOf } from "./openapi.ts";
 import { patch } from "./write.ts";
 
 const CORE = "/api/v1/namespaces/default";
@@ -336,4 +338,269 @@ test("an action does not change a new object of the same name", async () => {
   const change = patch(path, { type: "merge", body: { data: { a: "b" } } }, { reviewed });
   expect(await change.catch(String)).toContain("was replaced");
   expect((await read(path)).data).toBeUndefined();
+});
+
+const documents = (...texts: string[]): string => texts.join("\n---\n");
+const namesOf = ({ stored }: CreateResult): string[] => stored.map(({ name }) => name);
+
+/** Answers the requests that match "METHOD PATH" with an error, until it is disposed. */
+function failing(pattern: RegExp, status: number, body: object = { message: "refused" }) {
+  const { fetch } = backend;
+  return spyOn(backend, "fetch").mockImplementation(async (path, init) =>
+    pattern.test(`${init.method} ${path}`) ? Response.json(body, { status }) : fetch(path, init),
+  );
+}
+
+test.each([
+  ["# Nothing.", "1: there is no object to create"],
+  ["text", "1: expected an object with apiVersion and kind"],
+  [documents(v1("ConfigMap", "never"), "text"), "7: expected an object with apiVersion and kind"],
+  ["kind: ConfigMap", "1: apiVersion and kind must be set"],
+  ["apiVersion: v1", "1: apiVersion and kind must be set"],
+  [v1("Gadget", "g"), "2: the cluster has no kind Gadget in v1"],
+])("the text %p is refused", async (text, problem) => {
+  const { stored, problems, review } = await check(text);
+  expect([stored, linesOf(problems), review]).toEqual([[], [problem], undefined]);
+});
+
+test("the review has the new objects and the diffs, but not what stays the same", async () => {
+  await apply(documents(v1("ConfigMap", "same"), v1("ConfigMap", "changed", "data: {a: old}")));
+  const generated = "{apiVersion: v1, kind: ConfigMap, metadata: {generateName: run-}}";
+  const { stored, review } = await check(
+    documents(
+      v1("ConfigMap", "same"),
+      v1("ConfigMap", "changed", "data: {a: new}"),
+      v1("Namespace", "reviewed"),
+      v1("ConfigMap", "same, namespace: reviewed"),
+      generated,
+      generated,
+    ),
+  );
+  const diff = {
+    before: expect.stringContaining("a: old"),
+    after: expect.stringContaining("a: new"),
+  };
+  expect([stored, review?.cautions]).toEqual([[], []]);
+  expect(review!.changes).toEqual([
+    { title: "ConfigMap changed in default", diff },
+    { title: "Namespace reviewed" },
+    { title: "ConfigMap same in reviewed" },
+    { title: "ConfigMap run-… in default" },
+    { title: "ConfigMap run-… in default" },
+  ]);
+  const run = expect.stringMatching(/^run-\w+$/);
+  const result = await review!.confirm(progress);
+  expect(namesOf(result)).toEqual(["same", "changed", "reviewed", "same", run, run]);
+});
+
+test("only a Namespace of that name spares the caution about another namespace", async () => {
+  const { review } = await check(
+    documents(v1("Namespace", "unrelated"), v1("ConfigMap", "kube-public, namespace: kube-public")),
+  );
+  expect(linesOf(review?.cautions)).toEqual([expect.stringContaining("namespace kube-public")]);
+});
+
+test.each([
+  ["stringData: {a: new}", "a: old", "a: new"],
+  ["data: {a: bmV3}", "a: b2xk", "a: bmV3"],
+])("the diff of a Secret with %p has the values in that form", async (rest, before, after) => {
+  await apply(v1("Secret", "diffed", "stringData: {a: old}"));
+  expect((await check(v1("Secret", "diffed", rest))).review?.changes[0]?.diff).toEqual({
+    before: expect.stringContaining(before),
+    after: expect.stringContaining(after),
+  });
+});
+
+test("the diff shows what the server makes of the text", async () => {
+  await apply(deployment("rounded"));
+  const { review } = await check(deployment("rounded", "resources: {limits: {cpu: 0.5}}"));
+  expect(review?.changes[0]?.diff?.after).toContain("cpu: 500m");
+});
+
+test("a kind that the page does not know yet is discovered before the check", async () => {
+  const known = kinds.filter(({ kind }) => kind !== "Secret");
+  const text = documents(v1("ConfigMap", "known"), v1("Secret", "discovered"));
+  const result = await createAll(text, { kinds: known, namespace: "default", ...progress });
+  expect(namesOf(result)).toEqual(["known", "discovered"]);
+});
+
+test("an object is sent in the version of its text", async () => {
+  await apply(`{apiVersion: autoscaling/v1, kind: HorizontalPodAutoscaler, metadata: {name: h},
+    spec: {maxReplicas: 2, targetCPUUtilizationPercentage: 50, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a}}}`);
+  const { spec } = await read("/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers/h");
+  expect(spec.metrics[0].resource.target.averageUtilization).toBe(50);
+});
+
+test.each([
+  ["Checking 1 of 2 …", 1, []],
+  ["Sending 1 of 2 …", 3, ["stop1"]],
+])("Cancel at %p finishes that object, and sends no other", async (last, count, names) => {
+  const cancel = new AbortController();
+  const seen: string[] = [];
+  const result = await createAll(documents(v1("ConfigMap", "stop1"), v1("ConfigMap", "stop2")), {
+    kinds,
+    namespace: "default",
+    signal: cancel.signal,
+    onProgress(text) {
+      seen.push(text);
+      if (text === last) cancel.abort();
+    },
+  });
+  expect(seen).toEqual(
+    ["Checking 1 of 2 …", "Checking 2 of 2 …", "Sending 1 of 2 …"].slice(0, count),
+  );
+  expect([namesOf(result), result.review]).toEqual([names, undefined]);
+  expect(result.interruption).toBe(`Stopped. Stored ${names.length} of 2 objects.`);
+  expect((await s.call("GET", `${CORE}/configmaps/stop2`)).code).toBe(404);
+});
+
+test.each([
+  ["reading", /^GET .*secrets/, 0],
+  ["checking", /secrets.*dryRun/, 0],
+  ["sending", /secrets.*Strict&pretty/, 1],
+])("an outage while %s stops Apply, and blames no line", async (name, pattern, count) => {
+  using _ = failing(pattern, 503);
+  const { stored, problems, interruption } = await check(
+    documents(v1("ConfigMap", name), v1("Secret", name), v1("ConfigMap", "after-outage")),
+  );
+  expect([stored.length, problems]).toEqual([count, []]);
+  expect(interruption).toBe(`Stopped at Secret ${name}: refused. Stored ${count} of 3 objects.`);
+});
+
+const serviceAt = (name: string, port = 80) =>
+  v1("Service", name, `spec: {ports: [{port: ${port}}]}`);
+const ALLOCATED = "provided port is already allocated";
+
+test.each<[string, string, number, string, boolean]>([
+  ["a new ServiceAccount", v1("ServiceAccount", "needed"), 403, "forbidden", true],
+  ["an unchanged object", serviceAt("steady"), 403, "forbidden", false],
+  ["a new object", v1("ConfigMap", "unneeded"), 422, "invalid", false],
+  ["a new object", v1("ConfigMap", "gone"), 404, 'namespaces "gone" not found', false],
+  ["a changed Service", serviceAt("steady", 81), 422, ALLOCATED, true],
+  ["a changed Service", serviceAt("steady", 81), 422, "invalid", false],
+  ["an unchanged Service", serviceAt("steady"), 422, ALLOCATED, false],
+  ["a new Service", serviceAt("fresh"), 422, ALLOCATED, false],
+  ["another changed object", v1("ConfigMap", "steady", "data: {a: b}"), 422, ALLOCATED, false],
+])("whether %s may end a later refusal (%#)", async (_, earlier, status, message, mayEnd) => {
+  await apply(documents(serviceAt("steady"), v1("ConfigMap", "steady")));
+  using _failure = failing(/secrets.*dryRun/, status, { message });
+  const { problems } = await check(
+    documents(v1("Namespace", "default"), earlier, v1("Secret", "dependent")),
+  );
+  expect(problems.map((problem) => problem.message)).toEqual(mayEnd ? [] : [message]);
+});
+
+test("an object cannot rely on one that comes after it", async () => {
+  const text = documents(v1("ConfigMap", "early, namespace: later"), v1("Namespace", "later"));
+  const { stored, problems } = await check(text);
+  expect([stored, linesOf(problems)]).toEqual([[], ['2: namespaces "later" not found']]);
+});
+
+test.each<[string, number, string, object[], boolean]>([
+  ["invalid", 422, "invalid", [{}, { field: "type" }], false],
+  ["forbidden", 403, "forbidden", [{ field: "type" }], true],
+  ["policy", 422, "denied by a policy", [{}], true],
+  ["allocated", 422, ALLOCATED, [{ field: "type" }], true],
+])(
+  "only an invalid field in default keeps an object from a new namespace: %s",
+  async (name, status, message, causes, isStored) => {
+    using _ = failing(/default\/secrets/, status, { message, details: { causes } });
+    const result = await check(
+      documents(v1("Namespace", name), v1("Secret", `in-${name}, namespace: ${name}`)),
+    );
+    expect(namesOf(result)).toEqual(isStored ? [name, `in-${name}`] : []);
+  },
+);
+
+test("a change after the review is kept from Apply, which goes on with the other objects", async () => {
+  const text = (value: string) =>
+    documents(
+      ...["deleted", "edited", "untouched"].map((name) =>
+        v1("ConfigMap", name, `data: {a: ${value}}`),
+      ),
+    );
+  await apply(text("old"));
+  const { review } = await check(text("new"));
+  await s.call("DELETE", `${CORE}/configmaps/deleted`);
+  await s.call("PATCH", `${CORE}/configmaps/edited`, { data: { a: "theirs" } }, MERGE);
+  const result = await review!.confirm(progress);
+  expect(namesOf(result)).toEqual(["untouched"]);
+  expect(result.problems.map(({ message }) => message)).toEqual([
+    'configmaps "deleted" not found any more. Apply again to create it.',
+    "data.a: changed on the server since you reviewed it. Nothing was saved; review it again.",
+  ]);
+  expect((await read(`${CORE}/configmaps/edited`)).data).toEqual({ a: "theirs" });
+});
+
+test.each([
+  ["a new object", "unsent", 404],
+  ["an existing object", "sent", 403],
+])("the refusal of %s gets no advice that does not apply", async (_, name, status) => {
+  await apply(v1("ConfigMap", "sent"));
+  using _failure = failing(/Strict&pretty/, status);
+  expect(linesOf((await check(v1("ConfigMap", name))).problems)).toEqual(["2: refused"]);
+});
+
+test("a change during the check is in the review", async () => {
+  await apply(v1("ConfigMap", "raced", "data: {a: old}"));
+  const { fetch } = backend;
+  using _ = spyOn(backend, "fetch").mockImplementationOnce(async (path, init) => {
+    const response = await fetch(path, init);
+    await s.call("PATCH", `${CORE}/configmaps/raced`, { data: { a: "theirs" } }, MERGE);
+    return response;
+  });
+  const { review } = await check(v1("ConfigMap", "raced", "data: {a: new}"));
+  expect(review?.changes[0]?.diff?.before).toContain("a: theirs");
+  expect(namesOf(await review!.confirm(progress))).toEqual(["raced"]);
+});
+
+test("an object that is being deleted is stored, with what its deletion waits for", async () => {
+  const text = v1("ConfigMap", "leaving, finalizers: [a.b/c]");
+  const deletionOf = async () => (await check(text)).stored.map(({ deletion }) => deletion);
+  expect(await deletionOf()).toEqual([undefined]);
+  await s.call("DELETE", `${CORE}/configmaps/leaving`);
+  expect(await deletionOf()).toEqual(["the finalizer a.b/c"]);
+});
+
+test("a record of the last apply that is not JSON is replaced", async () => {
+  const annotations = { [LAST_APPLIED]: "{" };
+  await s.call("POST", `${CORE}/configmaps`, { metadata: { name: "garbled", annotations } });
+  await apply(v1("ConfigMap", "garbled"));
+  const record = (await read(`${CORE}/configmaps/garbled`)).metadata.annotations[LAST_APPLIED];
+  expect(JSON.parse(record)).toMatchObject({ kind: "ConfigMap", metadata: { name: "garbled" } });
+});
+
+test.each([
+  [400, [], EditError, "must be a string"],
+  [422, [], EditError, "must be a string"],
+  [409, [{ field: "data.a", message: "changed" }], EditError, "data.a: changed"],
+  [403, [], ApiError, "refused"],
+  [500, [{}], ApiError, "refused"],
+])("whether the editor blames the text for a %d", async (status, causes, type, message) => {
+  using _ = failing(/^PUT/, status, { message: "refused", details: { causes } });
+  const [base, text] = [
+    v1("ConfigMap", "a, namespace: default"),
+    v1("ConfigMap", "a", "data: {a: 1}"),
+  ];
+  const error = await reviewEdit(kindNamed("ConfigMap"), base, text).catch((caught) => caught);
+  expect(error).toBeInstanceOf(type);
+  expect(error.message).toContain(message);
+});
+
+test("the editor refuses a repeated key", async () => {
+  const base = v1("ConfigMap", "a, namespace: default");
+  const text = `${base}data: {a: b}\ndata: {a: c}`;
+  const error = await reviewEdit(kindNamed("ConfigMap"), base, text).catch((caught) => caught);
+  expect(linesOf(error.problems)).toEqual(['6: the key "data" is repeated']);
+});
+
+test("a schema is fetched once, and again only after a failure", async () => {
+  const kind = { group: "coordination.k8s.io", version: "v1", kind: "Lease" };
+  {
+    using _ = failing(/openapi/, 503);
+    expect(await documentOf(kind).catch(String)).toContain("refused");
+  }
+  const document = await documentOf(kind);
+  expect(document.components?.schemas).toContainKey("io.k8s.api.coordination.v1.Lease");
+  expect(await documentOf(kind)).toBe(document);
 });
