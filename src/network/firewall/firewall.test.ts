@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import {
   closesEarly,
+  dropsByDefault,
   type FirewallChain,
   MARKED,
   planChange,
@@ -76,8 +77,34 @@ describe("accept rules for a cluster are inserted", () => {
       "-P INPUT DROP\n-A INPUT -p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP",
       ["-A INPUT -i kb-0badcafe"],
     ],
+    [
+      "before a closing rule that only rules which accept or count follow",
+      "-P INPUT ACCEPT\n-A INPUT -p udp -j REJECT\n-A INPUT -i lo -j ACCEPT\n-A INPUT -s 10.0.0.5/32",
+      ["-I INPUT 1 -i"],
+    ],
+    [
+      "before a first rule that refuses all, whatever follows it",
+      "-P INPUT ACCEPT\n-A INPUT -j DROP\n-A INPUT -s 10.0.0.5/32 -j DROP\n-A INPUT -p udp -j REJECT",
+      ["-I INPUT 1 -i"],
+    ],
+    [
+      "before a closing rule, whatever follows the rule that refuses all",
+      "-P INPUT ACCEPT\n-A INPUT -p udp -j REJECT\n-A INPUT -j DROP\n-A INPUT -s 10.0.0.5/32 -j DROP",
+      ["-I INPUT 1 -i"],
+    ],
+    [
+      "no second time, if the owner's denial comes first",
+      `-P INPUT DROP\n-A INPUT -s 10.0.0.5/32 -j DROP\n${OWN}`,
+      [],
+    ],
+    [
+      "no second time, if only the rule that refuses all follows",
+      `-P INPUT ACCEPT\n${OWN}\n-A INPUT -j DROP`,
+      [],
+    ],
     ...[
       "-p udp -j DROP",
+      "-m limit --limit 5/sec -j mine",
       "! -p udp -j REJECT",
       "-p tcp -m tcp --dport 22 -j REJECT",
       "-m conntrack ! --ctstate NEW -j DROP",
@@ -225,13 +252,39 @@ test.each([
   ["-s 10.0.0.5/32 -j DROP\n-A INPUT -p udp -j REJECT", false],
   ["-j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
   ["-s 10.0.0.5/32 -j DROP", false],
+  ["-p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP\n-A INPUT -j DROP", true],
+  ["-j REJECT\n-A INPUT -p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
 ])("a closing rule that a denial follows is reported: %j", (rules, isReported) => {
   expect(closesEarly(parseChains(`-P INPUT DROP\n-A INPUT ${rules}`, TAG)[0]!)).toBe(isReported);
+});
+
+test.each([
+  ["-P INPUT DROP", true],
+  ["-P INPUT ACCEPT\n-A INPUT -j DROP", true],
+  ["-P INPUT ACCEPT\n-A INPUT -p tcp -j REJECT", true],
+  ["-P INPUT ACCEPT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
+  ["-P INPUT ACCEPT\n-A INPUT -p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
+])("the chain %j drops by default: %p", (printed, drops) => {
+  expect(dropsByDefault(parseChains(printed, TAG)[0]!)).toBe(drops);
 });
 
 const match = (left: object, right: unknown, op = "==") => ({ match: { op, left, right } });
 const [reject, drop, limit] = [{ reject: {} }, { drop: null }, { limit: { rate: 5 } }];
 const tcp = match({ meta: { key: "l4proto" } }, "tcp");
+const input = {
+  family: "inet",
+  table: "f",
+  name: "i",
+  type: "filter",
+  hook: "input",
+  policy: "drop",
+};
+
+/** An input chain of nftables that drops by default. Its handles start at 1. */
+function inputChain(...expressions: Record<string, unknown>[][]): FirewallChain {
+  const rules = expressions.map((expr, i) => ({ rule: { chain: "i", handle: i + 1, expr } }));
+  return chainsOf({ nftables: [{ chain: input }, ...rules] }, TAG)[0]!;
+}
 
 test.each<[string, Record<string, unknown>[], boolean]>([
   ["a rate-limited reject", [match({ meta: { key: "pkttype" } }, "host"), limit, reject], true],
@@ -248,20 +301,47 @@ test.each<[string, Record<string, unknown>[], boolean]>([
   ["a drop of TCP", [tcp, drop], false],
   ["a reject of a port", [match({ payload: { field: "dport" } }, 22), reject], false],
   ["a rate-limited log", [limit, { log: {} }], false],
+  ["a reject of an IP protocol", [match({ payload: { field: "protocol" } }, "udp"), reject], true],
+  ["a reject of all but TCP", [match({ meta: { key: "l4proto" } }, "tcp", "!="), reject], false],
+  ["a reject of TCP on a link", [tcp, match({ meta: { key: "iifname" } }, "eth0"), reject], false],
+  ["a reject after iptables' log", [tcp, { xt: { name: "LOG" } }, reject], true],
+  ["a reject with an unknown match", [{ xt: { name: "recent" } }, reject], false],
+  ["a rate-limited jump", [limit, { jump: { target: "mine" } }], false],
+  ["a rate-limited target of iptables", [limit, { xt: { name: "NFQUEUE" } }], false],
+  ["a target that nft does not name", [{ xt: null }], true],
+  ["iptables' log", [{ xt: { name: "LOG" } }], false],
 ])("in nftables, only a closing rule comes after the accept rules: %s", (_, expr, isBefore) => {
-  const chain = {
-    family: "inet",
-    table: "f",
-    name: "i",
-    type: "filter",
-    hook: "input",
-    policy: "drop",
-  };
-  const rules = [expr, [{ counter: {} }]].map((expr, i) => ({
-    rule: { chain: "i", handle: i + 1, expr },
+  const change = planChange(inputChain(expr, [{ counter: {} }]), links)!;
+  expect(change.before?.position).toBe(isBefore ? 1 : undefined);
+});
+
+test.each<[string, Record<string, unknown>[], boolean]>([
+  ["a rate-limited log of TCP", [tcp, limit, { log: {} }], false],
+  ["an accept", [tcp, { counter: {} }, { accept: null }], false],
+  ["a drop of TCP", [tcp, { counter: {} }, drop], true],
+  ["a jump", [tcp, { jump: { target: "mine" } }], true],
+])(
+  "in nftables, the accept rules go behind a closing rule only for a denial: %s",
+  (_, expr, is) => {
+    const chain = inputChain([limit, reject], expr);
+    expect(closesEarly(chain)).toBe(is);
+    expect(planChange(chain, links)!.before?.position).toBe(is ? undefined : 1);
+  },
+);
+
+test("nftables accepts the marked packets and each source's port, and finds those rules again", () => {
+  const peers = [MARKED, "from 192.0.2.1 to 10.244.0.1 udp 8472", sentTo("kb-1")];
+  const change = planChange(inputChain(), peers)!;
+  const commands = commandsOf({ family: "inet", table: "f" }, "i", change, "tag");
+  expect(commands).toEqual([
+    'add rule inet f i meta mark & 80 == 80 counter accept comment "tag marked"',
+    `add rule inet f i ip saddr 192.0.2.1 ip daddr 10.244.0.1 udp dport 8472 counter accept comment "tag ${peers[1]}"`,
+  ]);
+  const rules = commands.map((command, handle) => ({
+    rule: { chain: "i", handle, comment: command.split('"')[1], expr: [{ accept: null }] },
   }));
-  const [parsed] = chainsOf({ nftables: [{ chain }, ...rules] }, TAG);
-  expect(planChange(parsed!, links)!.before?.position).toBe(isBefore ? 1 : undefined);
+  const [listed] = chainsOf({ nftables: [{ chain: input }, ...rules] }, "tag");
+  expect(planChangeWithPruning(listed!, peers)).toBeUndefined();
 });
 
 test("the type of an address, which nftables' JSON leaves out, is taken from its text", () => {

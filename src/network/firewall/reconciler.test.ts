@@ -57,3 +57,27 @@ test("the machine's network is repaired even if the firewall is unchanged", asyn
   expect(repairs).toBe(1);
   await reconciler.stop();
 });
+
+test("the accept rules follow the cluster's tables, and a chain that closes early is a finding", async () => {
+  const steps: unknown[] = [];
+  const peers = { peers: ["marked"], whereOwned: ["kb-1"] };
+  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", () => peers, {
+    clock: new SimulatedClock(),
+    tables: { ensure: async () => steps.push("tables") },
+    onSynced: () => void steps.push("synced"),
+    firewall: {
+      generation: () => 7,
+      closedEarly: ["ip filter INPUT"],
+      async allowOnly(...args) {
+        steps.push(args);
+        return [];
+      },
+    },
+  });
+  await reconciler.start();
+  await reconciler.stop();
+  expect(steps).toEqual(["tables", [["marked"], ["kb-1"]], "synced"]);
+  expect(reconciler.findings).toEqual([
+    { code: "FirewallConflict", detail: expect.stringContaining("ip filter INPUT") },
+  ]);
+});

@@ -29,6 +29,12 @@ test.each<[Family, Match, string]>([
   ["IPv6", { isPublished: true }, "ip6 daddr . meta l4proto . th dport @published"],
   ["IPv4", { ports: [dns] }, "meta l4proto . th dport { udp . 53 }"],
   ["IPv6", { ipProtocol: "icmp" }, "meta l4proto 58"],
+  ["IPv4", { ipProtocol: "icmp" }, "meta l4proto 1"],
+  [
+    "IPv4",
+    { state: "tracked", isReset: true },
+    "ct state established,related tcp flags & rst == rst",
+  ],
 ])("an %s rule for %j matches nothing else", (family, match, text) => {
   const { id, script } = renderTable(family, "t", { marks: [{ ...match, action: "drop" }] }, true);
   expect(script).toEndWith(`\nadd rule ${id.family} t marks ${text} drop\n`);

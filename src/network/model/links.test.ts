@@ -86,3 +86,44 @@ test("a virtual link with an address of the pod CIDR is the gateway of the user'
   expect(rolesOf(network, true)).toMatchObject({ plugin: ["gw0"], uplinks: ["eth1"] });
   expect(rolesOf(network)).toMatchObject({ plugin: [], uplinks: ["eth1", "gw0"] });
 });
+
+test("only the cluster's own names are its links, and a prefix only if it ends in *", () => {
+  const names = ["kb-1", "kb-10", "kb-", "c1", "c12", "c2"];
+  expect(rolesOf(networkOf("", ...names.map((name) => link(name)))).uplinks).toEqual([
+    "c2",
+    "kb-",
+    "kb-10",
+  ]);
+});
+
+test("a link-local address does not make a pod's veth an uplink", () => {
+  const addr_info = [{ family: "inet6", local: "fe80::1", prefixlen: 64, scope: "link" }];
+  expect(rolesOf(networkOf("", { ...link("veth0", "veth"), addr_info }))).toMatchObject({
+    pods: ["veth0"],
+    uplinks: [],
+  });
+});
+
+test("one address in one of the pod CIDRs makes a plugin's gateway", () => {
+  const addr_info = ["192.168.9.1/24", "10.244.5.1/24"].flatMap(
+    (cidr) => link("", "", { cidr }).addr_info,
+  );
+  const network = networkOf(
+    "",
+    { ...link("gw0", "veth"), addr_info },
+    link("lab0", "veth", { cidr: "192.168.8.1/24" }),
+    link("veth0", "veth"),
+  );
+  const podCidrs = ["fd00::/64", "10.244.0.0/16"];
+  expect(linkRoles(network, { links: [], hasUnknownLinks: true, podCidrs })).toMatchObject({
+    plugin: ["gw0"],
+    uplinks: ["lab0"],
+    pods: ["veth0"],
+  });
+});
+
+test("the roles do not depend on the order in which the kernel lists the links", () => {
+  const links = ["eth2", "eth0", "eth3", "eth1"].map((name) => link(name));
+  for (const listed of [links, links.toReversed()])
+    expect(rolesOf(networkOf("", ...listed)).uplinks).toEqual(["eth0", "eth1", "eth2", "eth3"]);
+});
