@@ -6,6 +6,7 @@ import type { KubeObject } from "../api/object.ts";
 import { keyOf } from "../client/resources.ts";
 import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 import type { Snapshot } from "./core/model.ts";
+import { NGINX_PREFIX } from "./core/nginx-reader.ts";
 import {
   type Gateway,
   GROUP,
@@ -87,6 +88,21 @@ export function ingress(
   });
   return { metadata: metadata(key), spec: { rules: parsed, ...spec } };
 }
+
+/** Gives an Ingress the class nginx, or none, and annotations of ingress-nginx by their short names. */
+export const withNginx = (
+  { metadata: meta, spec }: networking.Ingress,
+  annotations: Record<string, string> = {},
+  hasClass = true,
+): networking.Ingress => ({
+  metadata: {
+    ...meta,
+    annotations: Object.fromEntries(
+      Object.entries(annotations).map(([name, value]) => [NGINX_PREFIX + name, value]),
+    ),
+  },
+  spec: { ...spec, ...(hasClass && { ingressClassName: "nginx" }) },
+});
 
 export const gateway = (
   key: string,
