@@ -1,10 +1,19 @@
-import { expect, test } from "bun:test";
-import { NODE_PORTS_ANNOTATION } from "../../api/rules/node-firewall.ts";
-import { endpointSlices, networkPolicies, nodes, pods, services } from "../../client/resources.ts";
+import { expect, spyOn, test } from "bun:test";
+import { FIREWALL_ANNOTATION, NODE_PORTS_ANNOTATION } from "../../api/rules/node-firewall.ts";
+import { forbidden } from "../../api/status.ts";
+import {
+  cronJobs,
+  deployments,
+  endpointSlices,
+  networkPolicies,
+  nodes,
+  pods,
+  services,
+} from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { etcdLeaseHolder } from "../kube-controllers/etcd-lease.ts";
 import { removeConditionOfEtcd } from "../node/condition.ts";
-import { reachability } from "./reachability.ts";
+import { blockedPorts, reachability } from "./reachability.ts";
 
 const namespace = "kube-system";
 
@@ -102,7 +111,7 @@ async function clusterWith(ingress: object[], externalTrafficPolicy = "Cluster")
       metadata: { name: "s", labels: { "kubernetes.io/service-name": "s" } },
       addressType: "IPv4",
       ports: [{ port: 80 }],
-      endpoints: [{ addresses: ["10.0.0.2"], nodeName: "n2" }],
+      endpoints: [{ addresses: ["10.0.0.2"], nodeName: "n2", targetRef: { name: "server" } }],
     },
   );
   const spec = {
@@ -177,6 +186,165 @@ test.each([
     note,
   );
 });
+
+/** Adds a pod on the network of a node. */
+const addHostPod = (api: MemoryApi, name: string, n: number) =>
+  api.create(
+    { ...pods, namespace },
+    {
+      metadata: { name },
+      spec: { nodeName: `n${n}`, hostNetwork: true, containers: [] },
+      status: { phase: "Running", podIP: `192.0.2.${n}`, hostIP: `192.0.2.${n}` },
+    },
+  );
+
+/** @param to an address or the name of a pod */
+function reach(api: MemoryApi, from: string, to: string, port: number, isOwnAddress = false) {
+  const target = /^\d/.test(to) ? to : { namespace, name: to };
+  const connection = { from: { namespace, name: from }, to: target, port: String(port) };
+  return reachability(api, { ...connection, protocol: "TCP" }, isOwnAddress);
+}
+
+const denyEgress = (api: MemoryApi) =>
+  api.create(
+    { ...networkPolicies, namespace },
+    { metadata: { name: "egress" }, spec: { podSelector: {}, policyTypes: ["Egress"] } },
+  );
+
+test("no other verdict has such a note", async () => {
+  const { api } = await clusterWith([{}]);
+  await addHostPod(api, "agent", 1);
+  await api.patch({ ...services, namespace, name: "s" }, "merge", {
+    spec: { clusterIPs: ["10.96.0.9"] },
+  });
+  const results = [
+    await reach(api, "agent", "127.0.0.1", 1),
+    await reach(api, "client", "192.0.2.3", 1),
+    await reach(api, "client", "203.0.113.9", 1, true),
+    await reach(api, "client", "10.0.0.2", 80),
+    await reach(api, "client", "10.96.0.9", 80),
+  ];
+  await denyEgress(api);
+  results.push(await reach(api, "client", "203.0.113.9", 1));
+  expect(results.map(({ allowed }) => allowed)).toEqual([true, true, true, true, true, false]);
+  for (const { ingress } of results) expect(ingress).not.toContain(";");
+});
+
+/** The firewalls of n1 and n3 drop all but port 10250, and each has a pod on its network. */
+async function clusterWithFirewalls(): Promise<MemoryApi> {
+  const { api } = await clusterWith([{}]);
+  for (const n of [1, 3]) {
+    const firewall = { chain: "ip filter INPUT", addresses: [`192.0.2.${n}`], open: ["10250/tcp"] };
+    await api.patch({ ...nodes, name: `n${n}` }, "merge", {
+      metadata: { annotations: { [FIREWALL_ANNOTATION]: JSON.stringify(firewall) } },
+    });
+    await addHostPod(api, `agent${n}`, n);
+  }
+  return api;
+}
+
+test.each([
+  ["client", "192.0.2.3", 22, "n3"],
+  ["client", "192.0.2.1", 22, "n1"],
+  ["client", "agent3", 22, "n3"],
+  ["agent1", "192.0.2.3", 22, "n3"],
+  ["agent1", "192.0.2.1", 22, ""],
+  ["client", "192.0.2.3", 10_250, ""],
+  ["client", "192.0.2.3", 30_080, ""],
+  ["client", "192.0.2.2", 22, ""],
+  ["client", "server", 80, ""],
+])(
+  "from %s to %s port %d, the verdict is left to the firewall of %p",
+  async (from, to, port, node) => {
+    const { allowed, unknown = "" } = await reach(await clusterWithFirewalls(), from, to, port);
+    expect(allowed).toBe(node === "");
+    expect(/^the firewall of node (\w+)/.exec(unknown)?.[1] ?? "").toBe(node);
+  },
+);
+
+test("a policy's denial holds whatever the firewall does", async () => {
+  const api = await clusterWithFirewalls();
+  await denyEgress(api);
+  const { allowed, unknown } = await reach(api, "client", "192.0.2.3", 22);
+  expect([allowed, unknown]).toEqual([false, undefined]);
+});
+
+test("a node port that leads to another port of the same machine passes its firewall", async () => {
+  const api = await clusterWithFirewalls();
+  await api.patch({ ...endpointSlices, namespace, name: "s" }, "merge", {
+    endpoints: [{ addresses: ["192.0.2.3"] }],
+  });
+  expect((await reach(api, "client", "192.0.2.3", 30_080)).allowed).toBe(true);
+});
+
+test("source ranges close only the load balancer IP, and do not judge the machine's own network", async () => {
+  const { api } = await clusterWith([{}]);
+  await addHostPod(api, "agent", 1);
+  await api.patch({ ...services, namespace, name: "s" }, "merge", {
+    spec: { loadBalancerSourceRanges: ["198.51.100.0/24"] },
+    status: { loadBalancer: { ingress: [{ ip: "203.0.113.1" }, { ip: "192.0.2.3" }] } },
+  });
+  await api.patch({ ...pods, namespace, name: "client", subresource: "status" }, "merge", {
+    status: { podIPs: [{ ip: "fd00::1" }, { ip: "10.0.0.1" }] },
+  });
+  expect(await reach(api, "client", "203.0.113.1", 80)).toMatchObject({
+    allowed: false,
+    ingress: "the loadBalancerSourceRanges of Service kube-system/s exclude 10.0.0.1",
+  });
+  expect((await reach(api, "client", "192.0.2.3", 30_080)).allowed).toBe(true);
+  expect((await reach(api, "agent", "203.0.113.1", 80)).allowed).toBe(true);
+});
+
+test("nodeport-addresses limit a node port that equals the Service's port, and no other port", async () => {
+  const { api } = await clusterWith([{}]);
+  await api.patch({ ...services, namespace, name: "s" }, "merge", {
+    spec: { ports: [{ port: 30_080, nodePort: 30_080 }] },
+  });
+  for (const [name, cidrs] of [
+    ["n2", "198.51.100.0/24"],
+    ["n3", "198.51.100.0/24,192.0.2.3/32"],
+  ] as const)
+    await api.patch({ ...nodes, name }, "merge", {
+      metadata: { annotations: { [NODE_PORTS_ANNOTATION]: cidrs } },
+    });
+  expect((await reach(api, "client", "192.0.2.2", 30_080)).ingress).toStartWith(
+    "node n2 serves node ports only on its addresses in 198.51.100.0/24",
+  );
+  expect((await reach(api, "client", "192.0.2.3", 30_080)).allowed).toBe(true);
+  expect((await reach(api, "client", "192.0.2.2", 8080)).allowed).toBe(true);
+});
+
+test("an endpoint's port that is out of range leads nowhere", async () => {
+  const { api, ask } = await clusterWith([{}]);
+  await api.patch({ ...endpointSlices, namespace, name: "s" }, "merge", {
+    ports: [{ port: 80_800 }],
+  });
+  expect(await ask("192.0.2.3")).toBe(false);
+});
+
+const template = { metadata: { labels: { app: "backup" } }, spec: { containers: [] } };
+
+test.each([
+  ["Deployment", deployments, { template }],
+  ["CronJob", cronJobs, { jobTemplate: { spec: { template } } }],
+])(
+  "a port is not blocked if it is open to a %s without pods, which the user may list",
+  async (_, of, spec) => {
+    const { api } = await clusterWith([{ from: peers("backup") }]);
+    const blocked = async () => (await blockedPorts(api, namespace)).map(({ service }) => service);
+    expect(await blocked()).toEqual(["s"]);
+    await api.create({ ...of, namespace }, { metadata: { name: "backup" }, spec });
+    expect(await blocked()).toEqual([]);
+    let failure: Error = forbidden(of, "", "no role");
+    const list = api.list.bind(api);
+    using _list = spyOn(api, "list").mockImplementation((target, options) =>
+      target.resource === of.resource ? Promise.reject(failure) : list(target, options),
+    );
+    expect(await blocked()).toEqual(["s"]);
+    failure = new Error("connection lost");
+    await expect(blocked()).rejects.toThrow("connection lost");
+  },
+);
 
 test("a Local node port of the client's own node keeps the client's address", async () => {
   const policy = [{ from: peers("client") }];

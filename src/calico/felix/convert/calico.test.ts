@@ -257,3 +257,13 @@ test("a Tier denies unless its defaultAction is Pass, and can have the order 0",
     defaultAction: "pass",
   });
 });
+
+test.each([
+  [undefined, undefined],
+  [0, 0],
+  [2n ** 60n, 2 ** 60],
+])("the order %p of a policy or tier is sorted as the number %p", (given, order) => {
+  const spec = { order: given as number | undefined };
+  expect(convert(spec).order).toBe(order);
+  expect(tierOf({ metadata: { name: "t" }, spec }).order).toBe(order);
+});

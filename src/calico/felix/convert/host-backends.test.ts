@@ -33,6 +33,18 @@ test("a Service's host backends are its addresses without a pod, also beside a s
   ).toMatchObject([{ address: "10.0.0.1" }, { address: "fd00::1" }]);
 });
 
+test("a backend has the Service's port of the same name", () => {
+  const spec = {
+    ports: [
+      { name: "metrics", port: 9153 },
+      { name: "dns", port: 53 },
+    ],
+  };
+  expect(hostBackendsOf({ metadata: {}, spec }, [slice("IPv4", "10.0.0.1")], [])).toMatchObject([
+    { protocol: UDP, port: 53, targetPort: 5353 },
+  ]);
+});
+
 test.each<[Partial<Rule>, boolean]>([
   [{}, true],
   [{ protocol: UDP, destination: { ports: [{ first: 53, last: 53 }] } }, true],
