@@ -278,3 +278,47 @@ test("a headless Service with a slice of FQDNs is a CNAME", async () => {
   ]);
   expect(await ask(`named.${SVC}`)).toBe(`web.${SVC},10.96.0.1`);
 });
+
+const cacheWith = (...options: string[]): string => `cache {;${options.join(";")};}`;
+
+test.each<[cache: string, answer: number, denial: number]>([
+  ["", 5, 5],
+  ["cache", 5, 5],
+  [cacheWith("success 1024 3 0"), 3, 5],
+  [cacheWith("denial 1024 2 0"), 5, 2],
+  [cacheWith("success 1024 60 20"), 20, 5],
+  [cacheWith("denial 1024 60 30"), 5, 30],
+  ["cache other.test {;success 1024 60 20;}", 5, 5],
+])(
+  "with %j, the cluster's answers have a TTL of %d, and its denials of %d",
+  async (cache, ...ttls) => {
+    const { respond } = serve(`kubernetes;${cache}`);
+    expect((await respond(`web.${SVC}`)).answers).toMatchObject([{ ttl: ttls[0] }]);
+    for (const question of [`none.${SVC}`, `web.${SVC} MX`])
+      expect((await respond(question)).authorities).toMatchObject([{ ttl: ttls[1] }]);
+  },
+);
+
+test("the cache's limits hold in every order of an answer's records, and leave EDNS alone", async () => {
+  const { handler } = serve(`kubernetes;${cacheWith("success 1024 60 20")}`);
+  const opt = { type: "OPT", name: ".", udpPayloadSize: 1232 } as packet.Answer;
+  const query = queryOf(`db.${SVC} AAAA`, { additionals: [opt] });
+  const { bytes, rotations = [] } = (await handler.serveDns(query, false))!;
+  expect(rotations.length).toBeGreaterThan(0);
+  for (const each of [bytes, ...rotations])
+    expect(packet.decode(Buffer.from(each))).toMatchObject({
+      answers: [{ ttl: 20 }, { ttl: 20 }],
+      additionals: [{ type: "OPT", flags: 0 }],
+    });
+});
+
+test("without a cache, a hosts file keeps its TTL", async () => {
+  expect((await serve("hosts").respond("host.test")).answers).toMatchObject([{ ttl: 3600 }]);
+});
+
+test("a hosts file has all addresses of a name, and a reverse name for all but a wildcard", async () => {
+  const lines = ["nonsense a.test", "192.0.2.1 *.test a.test b.test", "::ffff:192.0.2.2 a.test"];
+  const { ask } = serve("hosts", ".", () => lines.join("\n"));
+  expect(await ask("a.test")).toBe("192.0.2.1,192.0.2.2");
+  expect(await ask("1.2.0.192.in-addr.arpa PTR")).toBe("a.test,b.test");
+});

@@ -60,3 +60,7 @@ test("a TXT record has each of its strings, without the comment", () => {
     parts: [Uint8Array.of(2, 59, 32), Uint8Array.of(1, 98)],
   });
 });
+
+test("a template without a pattern answers for every name of its zone", () => {
+  expect(ask("template IN A test {\nrcode NXDOMAIN\n}", "any.test")?.rcode).toBe(Rcode.NXDOMAIN);
+});

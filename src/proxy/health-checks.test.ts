@@ -105,3 +105,18 @@ test("only LoadBalancer Services with externalTrafficPolicy Local have a health 
     withSpec({ clusterIP: "None" }),
   ]).toEqual([undefined, undefined, undefined]);
 });
+
+test("an endpoint counts only in a slice that has a usable port", () => {
+  const count = (port: number) =>
+    healthCheckOf(balancer(30_000), [slice("web", [{ ip: "10.0.0.1" }], [{ port }])], "n1")!
+      .endpoints;
+  expect([65_535, 65_536].map(count)).toEqual([1, 0]);
+});
+
+test("a dual-stack pod counts once, and one that another proxy serves not at all", () => {
+  const slices = ["10.0.0.1", "fd00::1", "10.0.0.2"].map((ip) =>
+    slice("web", [{ ip }], [{ port: 80 }]),
+  );
+  slices[2]!.metadata.labels = { "service.kubernetes.io/service-proxy-name": "other" };
+  expect(healthCheckOf(balancer(30_000), slices, "n1")!.endpoints).toBe(1);
+});

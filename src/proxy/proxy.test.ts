@@ -5,6 +5,8 @@ import type * as core from "../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { coreEvents, endpointSlices, nodes, resource, services } from "../client/resources.ts";
+import type { Listener } from "../network/model/ports.ts";
+import { sum } from "../platform/sum.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { freePort } from "../testing/ports.ts";
@@ -368,4 +370,56 @@ test("a Service keeps as many external IPs as give 100,000 combinations with its
     spec: { loadBalancerSourceRanges },
   });
   expect(((await synced())[0]![1] as core.Service).spec.externalIPs).toEqual([]);
+});
+
+test("an ignored value gets its Event again only if it was fixed, or its Service deleted, meanwhile", async () => {
+  const { synced } = await start();
+  const all = resource(api, services, "default");
+  const other = service("other", { clusterIP: "10.96.0.2", externalIPs: ["10.96.0.1"] });
+  const use = (externalIPs: string[]) => all.patch("other", "merge", { spec: { externalIPs } });
+  const counts: number[] = [];
+  for (const change of [
+    () => all.create(other),
+    () => use(["10.96.0.1", "192.0.2.1"]),
+    () => use(["10.96.0.1", "192.0.2.2"]),
+    () => use([]),
+    () => use(["10.96.0.1"]),
+    () => all.delete("other"),
+    () => all.create(other),
+  ]) {
+    await change();
+    await synced();
+    await synced();
+    const found = api.all<core.Event>(coreEvents).filter(({ reason }) => reason === "AddressInUse");
+    counts.push(sum(found.map(({ count = 1 }) => count)));
+  }
+  expect(counts).toEqual([1, 1, 1, 1, 2, 2, 3]);
+});
+
+test("an external IP yields to a newer Service's cluster IP, and is back when a change of type releases that", async () => {
+  const { synced } = await start();
+  const all = resource(api, services, "default");
+  const usedIPs = async () =>
+    ((await synced()).find(([key]) => key === "default/web")![1] as core.Service).spec.externalIPs;
+  await all.patch("web", "merge", { spec: { externalIPs: ["10.96.0.2"] } });
+  expect(await usedIPs()).toEqual(["10.96.0.2"]);
+  await all.create(service("newer", { clusterIP: "10.96.0.2" }));
+  expect(await usedIPs()).toEqual([]);
+  await all.patch("newer", "merge", { spec: { type: "ExternalName", clusterIP: null } });
+  expect(await usedIPs()).toEqual(["10.96.0.2"]);
+});
+
+test("a resync takes a port from a Service if a machine that needs it has joined", async () => {
+  const listeners: Listener[] = [];
+  const { synced } = await start({
+    nftablesSyncPeriod: 5000,
+    portClaims: {
+      claim: (_, claims) => new Map(listeners.map(({ owner }) => [claims[0]!, owner])),
+      listen() {},
+      listeners: () => listeners,
+    },
+  });
+  listeners.push({ owner: "the kubelet", protocol: "tcp", port: 30080 });
+  expect((await synced(5000)).map(([key]) => key)).toEqual(["default/web"]);
+  expect(events()).toEqual(["PortInUse 1"]);
 });

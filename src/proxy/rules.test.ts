@@ -126,3 +126,43 @@ test("each client reaches exactly the endpoints that the traffic policies allow"
   );
   await fc.assert(property, { numRuns: rounds(300) });
 });
+
+test("a Service with more than four external IPs has one chain, and no Maglev table for each", () => {
+  const chainsWith = (length: number): number => {
+    const externalIPs = Array.from({ length }, (_, i) => `192.0.2.${i + 1}`);
+    const web = service("web", { clusterIP: "10.96.0.1", externalIPs, ports: [{ port: 80 }] });
+    const slices = [slice("web", [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }], [{ port: 80 }])];
+    const ports = servicePorts(web, slices, { node: "n1" }, "IPv4");
+    const rules = serviceFragment(ports, { family: "IPv4", hasPodCidrs: true, maglev });
+    expect(follow(rules, EXTERNAL_IP, "outside")).toEqual(["10.244.0.1", "10.244.0.2"]);
+    return rules.chains!.size;
+  };
+  expect(chainsWith(4)).toBe(0);
+  expect(chainsWith(5)).toBeGreaterThan(0);
+});
+
+test("a port has only the endpoints of its family, protocol and name, from slices that are this proxy's", () => {
+  const web = service("web", { clusterIP: "10.96.0.1", ports: [{ name: "dns", port: 53 }] });
+  const slices = [
+    { name: "dns", port: 1 },
+    { name: "dns", port: 2, protocol: "UDP" as const },
+    { name: "other", port: 3 },
+    { name: "dns", port: 80_800 },
+    { name: "dns", port: 5 },
+    { name: "dns", port: 6 },
+  ].map((port) => slice("web", [{ ip: "10.244.0.1" }], [port]));
+  slices[4]!.addressType = "FQDN";
+  slices[5]!.metadata.labels = { "service.kubernetes.io/service-proxy-name": "other" };
+  expect(servicePorts(web, slices, { node: "n1" }, "IPv4")[0]!.cluster).toMatchObject([
+    { port: 1 },
+  ]);
+});
+
+test("source ranges belong to a port only with a load balancer IP, which is then no external IP", () => {
+  const spec = { externalIPs: ["192.0.2.1"], loadBalancerSourceRanges: ["203.0.113.0/24"] };
+  const web = service("web", { ...spec, clusterIP: "10.96.0.1", ports: [{ port: 80 }] });
+  const portWith = (ingress: { ip: string }[]) =>
+    servicePorts({ ...web, status: { loadBalancer: { ingress } } }, [], { node: "n1" }, "IPv4")[0];
+  expect(portWith([])).toMatchObject({ ...spec, loadBalancerSourceRanges: [] });
+  expect(portWith([{ ip: "192.0.2.1" }])).toMatchObject({ ...spec, externalIPs: [] });
+});

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import type { Listener, PortClaim } from "../network/model/ports.ts";
+import { GATEWAY_SERVICE_LABEL } from "../api/rules/well-known.ts";
+import { INGRESS_CONTROLLER, type Listener, type PortClaim } from "../network/model/ports.ts";
 import { servicePorts } from "./service-ports.ts";
 import { SharedPorts } from "./shared-ports.ts";
 import { service } from "./testing.ts";
@@ -50,4 +51,66 @@ test("a Service loses an external IP's port to a machine that joins later", () =
   expect(shared.syncClaims()).toEqual([]);
   listeners.push({ owner: "the kubelet", protocol: "tcp", port: 10250, address: "192.0.2.2/32" });
   expect(shared.syncClaims()).toEqual(["web"]);
+});
+
+/** `owner` has every port that is claimed. */
+function sharedWith(owner?: string) {
+  const seen = { claims: [] as (readonly PortClaim[])[], listeners: [] as Listener[], warnings: 0 };
+  const shared = new SharedPorts(
+    {
+      claim(_, claims) {
+        seen.claims.push(claims);
+        return new Map(owner ? claims.map((claim) => [claim, owner]) : []);
+      },
+      listen: (_, listeners) => void seen.listeners.push(...listeners),
+      listeners: () => seen.listeners,
+    },
+    () => void seen.warnings++,
+  );
+  return { shared, seen };
+}
+
+const balancer = (labels: Record<string, string> = {}) => ({
+  ...service("web", { clusterIP: "10.96.0.1", ports: [{ port: 80 }] }),
+  metadata: { name: "web", labels },
+  status: { loadBalancer: { ingress: [{ ip: "127.0.0.9" }, { ip: "203.0.113.77" }, {}] } },
+});
+
+test("a load balancer IP is claimed, and can be refused, only if it is the machine's", () => {
+  const { shared, seen } = sharedWith("the API server");
+  shared.set("web", balancer());
+  shared.syncClaims();
+  expect(seen.claims).toEqual([[{ protocol: "tcp", port: 80, address: "127.0.0.9" }]]);
+  const [port] = servicePorts(balancer(), [], { node: "n1" }, "IPv4");
+  expect(shared.withoutConflicts("web", port!).loadBalancerVIPs).toEqual(["203.0.113.77"]);
+});
+
+const ofGateway: Record<string, string> = { [GATEWAY_SERVICE_LABEL]: "" };
+
+test.each<[Record<string, string>, string, number]>([
+  [ofGateway, INGRESS_CONTROLLER, 0],
+  [ofGateway, "the API server", 1],
+  [{}, INGRESS_CONTROLLER, 1],
+])(
+  "a Service with the labels %j that loses a port to %s gets %d Events",
+  (labels, owner, count) => {
+    const { shared, seen } = sharedWith(owner);
+    shared.set("web", balancer(ofGateway));
+    shared.set("web", balancer(labels));
+    shared.syncClaims();
+    expect(seen.warnings).toBe(count);
+  },
+);
+
+test("ports are claimed again only after a change that can matter", () => {
+  const { shared, seen } = sharedWith();
+  const listen = () => shared.setSockets([{ ip: "0.0.0.0", protocol: "tcp", port: 30080 }]);
+  const steps = [() => {}, listen, () => shared.set("web", balancer()), () => {}, listen];
+  const counts = steps.map((step) => {
+    step();
+    shared.syncClaims();
+    return seen.claims.splice(0).length;
+  });
+  expect(counts).toEqual([1, 0, 1, 0, 1]);
+  expect(seen.listeners[0]).toMatchObject({ port: 30080, others: "anyone", yields: true });
 });

@@ -8,7 +8,13 @@ import { FakeNft } from "../network/testing.ts";
 import { intervals, serviceFragment } from "./rules.ts";
 import { servicePorts } from "./service-ports.ts";
 import { LOAD_BALANCING_ANNOTATION } from "./settings.ts";
-import { needsChainPerService, networksFragment, podNetworksFragment, proxyBase } from "./table.ts";
+import {
+  needsChainPerService,
+  networksFragment,
+  podNetworksFragment,
+  proxyBase,
+  type TableOptions,
+} from "./table.ts";
 import { service, slice } from "./testing.ts";
 
 const maglev = new Maglev();
@@ -398,4 +404,29 @@ describe("with an old nft", () => {
     expect(text).toContain("10.96.0.7 . tcp . 80 : goto service-");
     expect(text).not.toContain(". numgen");
   });
+});
+
+test("the cluster's connections get their own timeouts, unless the kernel has none", () => {
+  const tcpTimeouts = { close_wait: 3600, established: 90 };
+  const partsOf = (more: Partial<TableOptions>) => {
+    const { timeouts, chains } = proxyBase({ ...options, ...more });
+    const users = chains.filter(({ rules }) => rules.some((rule) => rule.includes("ct timeout")));
+    return [timeouts, users.map(({ hook }) => hook)];
+  };
+  expect(partsOf({ tcpTimeouts })).toEqual([
+    { cluster: "{ protocol tcp; policy = { close_wait: 3600, established: 90 }; }" },
+    ["nat hook input priority 50", "nat hook postrouting priority 50"],
+  ]);
+  expect(partsOf({})).toEqual([undefined, []]);
+  expect(partsOf({ tcpTimeouts, missingExpressions: ["ct timeout"] })).toEqual([undefined, []]);
+});
+
+test("an endpoint sees a neighbor's node IP, if both of its addresses are of the table's family", () => {
+  const neighbors = ["169.254.0.2", "fe80::2"].flatMap((source) =>
+    ["192.0.2.2", "2001:db8::2"].map((nodeIP) => ({ source, nodeIP })),
+  );
+  const rules = proxyBase({ ...options, neighbors }).chains.flatMap((chain) => chain.rules);
+  expect(rules.filter((rule) => rule.includes("snat to"))).toEqual([
+    "ct status dnat ip saddr 169.254.0.2 snat to 192.0.2.2",
+  ]);
 });
