@@ -2,10 +2,15 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
+import type * as scheduling from "../api/gen/scheduling/v1beta1.ts";
+import type { KubeObject } from "../api/object.ts";
+import { condition } from "../api/rules/conditions.ts";
+import { INITIALLY_SCHEDULED } from "../api/rules/pod-groups.ts";
 import { conflict } from "../api/status.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
-import { events, nodes, pods } from "../client/resources.ts";
+import { events, nodes, podGroups, pods } from "../client/resources.ts";
 import type { Target } from "../client/transport.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { defaultGates } from "../testing/default-version.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
@@ -109,6 +114,10 @@ export const cluster = (...at: coreV1.Node[]) => clusterWith({}, ...at);
 export async function clusterWith(options: Partial<SchedulerOptions>, ...at: coreV1.Node[]) {
   const api = new BindingApi();
   for (const n of at) await api.create(nodes, n);
+  return await schedulerOn(api, options);
+}
+
+async function schedulerOn(api: BindingApi, options: Partial<SchedulerOptions>) {
   const scheduler = new Scheduler({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
@@ -139,6 +148,111 @@ export async function clusterWith(options: Partial<SchedulerOptions>, ...at: cor
     events: async () =>
       (await api.list<eventsV1.Event>(events)).items.map((e) => `${e.type} ${e.reason} ${e.note}`),
     [Symbol.asyncDispose]: () => scheduler.stop(),
+  };
+}
+
+/** A gang, or a basic group if `minCount` is undefined. */
+export const podGroup = (
+  name: string,
+  minCount: number | undefined,
+  spec: Partial<scheduling.PodGroup["spec"]> = {},
+): scheduling.PodGroup => ({
+  apiVersion: "scheduling.k8s.io/v1beta1",
+  kind: "PodGroup",
+  metadata: { name, namespace: "default" },
+  spec: { schedulingPolicy: minCount ? { gang: { minCount } } : { basic: {} }, ...spec },
+});
+
+/**
+ * Pods from names such as "a1 a2@n0 web". One whose name ends in a digit is in the group that its
+ * first letter names, and `@` binds it to a node. The label `app` is the first letter.
+ */
+export const podsNamed = (names: string, spec: Partial<coreV1.PodSpec> = {}, cpu = "1") =>
+  names.split(" ").map((word): coreV1.Pod => {
+    const [name = "", nodeName] = word.split("@");
+    const app = name[0]!;
+    const made = pod(name, {
+      requests: { cpu },
+      spec: {
+        ...(/\d$/.test(name) && { schedulingGroup: { podGroupName: app } }),
+        ...(nodeName && { nodeName }),
+        ...spec,
+      },
+    });
+    return { ...made, metadata: { ...made.metadata, labels: { app } } };
+  });
+
+/** The nodes n0, n1 and so on, in one zone. */
+export const nodesOf = (count: number, cpu = "1"): coreV1.Node[] =>
+  Array.from({ length: count }, (_, i) => node(`n${i}`, { cpu, labels: { zone: "x" } }));
+
+export async function createAll(api: MemoryApi, objects: readonly KubeObject[]): Promise<void> {
+  for (const object of objects) {
+    const collection = [nodes, pods, podGroups].find(({ kind }) => kind === object.kind)!;
+    await api.create({ ...collection, namespace: object.metadata.namespace }, object);
+  }
+}
+
+/**
+ * A scheduler with PodGroups and a simulated clock, which starts on these nodes, pods and groups.
+ * It and its changes resolve once the scheduler has nothing left to do.
+ */
+export async function groupCluster(
+  objects: readonly KubeObject[],
+  options: Partial<SchedulerOptions> = {},
+) {
+  const clock = new SimulatedClock();
+  const api = new BindingApi(clock);
+  await createAll(api, objects);
+  const c = await schedulerOn(api, {
+    clock,
+    featureGates: { GenericWorkload: true },
+    log: { info() {}, warn() {}, error() {} },
+    ...options,
+  });
+  await api.idle();
+  const namesOf = (matches: (pod: coreV1.Pod) => unknown): string =>
+    api
+      .all<coreV1.Pod>(pods)
+      .flatMap((each) => (matches(each) ? each.metadata.name! : []))
+      .join(" ");
+  return {
+    ...c,
+    async add(...more: KubeObject[]): Promise<void> {
+      await createAll(api, more);
+      await api.idle();
+    },
+    async remove(names: string): Promise<void> {
+      for (const name of names.split(" ")) await c.remove(name);
+      await api.idle();
+    },
+    async patch(name: string, patch: object): Promise<void> {
+      const subresource = "status" in patch ? "status" : undefined;
+      await api.patch({ ...pods, namespace: "default", name, subresource }, "merge", patch);
+      await api.idle();
+    },
+    /** Lets the longest backoff pass. */
+    async backOff(): Promise<void> {
+      clock.advance(100);
+      await api.idle();
+    },
+    placed: () => namesOf(({ spec }) => spec.nodeName),
+    nominated: () => namesOf(({ status }) => status?.nominatedNodeName),
+    evicted: () => namesOf(({ metadata }) => metadata.deletionTimestamp),
+    whyPending: async (name: string) => condition(await c.get(name), "PodScheduled")?.message,
+    verdict: async (name: string) =>
+      condition(
+        await api.get<scheduling.PodGroup>({ ...podGroups, namespace: "default", name }),
+        INITIALLY_SCHEDULED,
+      ),
+    /** The number of attempts to schedule a group, by their result. */
+    attempts: (): Record<string, number> =>
+      Object.fromEntries(
+        c.scheduler.metrics
+          .text()
+          .matchAll(/^scheduler_podgroup_schedule_attempts_total.*result="(\w+)"} (\d+)/gm)
+          .map(([, result, count]) => [result, Number(count)]),
+      ),
   };
 }
 
