@@ -77,3 +77,22 @@ test("a sidecar is shown as running while the next container's image is pulled",
   await untilSeen("pulling", (pod) => pod.status?.initContainerStatuses?.[0]?.ready);
   release();
 });
+
+test("a container's end is counted once, however many statuses show it", async () => {
+  const { node, runtime } = fixture;
+  const count = async (): Promise<number> => {
+    const text = await (await node.get("/metrics")).text();
+    return Number(
+      /^kubelet_terminated_containers_total.*exit_code="77".* (\d+)$/m.exec(text)?.[1] ?? 0,
+    );
+  };
+  const before = await count();
+  const containers = [{ name: "other", image: IMAGE }];
+  await node.run("ends", "", {}, { restartPolicy: "Never", containers });
+  await untilSeen("ends", isReady);
+  runtime.exit("ends/c", 77);
+  await untilSeen("ends", (pod) => container(pod)?.state?.terminated);
+  runtime.exit("ends/other", 0);
+  await untilSeen("ends", (pod) => pod.status?.phase === "Failed");
+  expect(await count()).toBe(before + 1);
+});

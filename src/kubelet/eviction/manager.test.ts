@@ -1,6 +1,7 @@
 // @needs linux
-import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -12,6 +13,7 @@ import { nextTurn } from "../../platform/time/timers.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { makePod } from "../../pod/testing.ts";
 import type { Threshold } from "../model/thresholds.ts";
+import * as machine from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";
 import { EvictionManager, type EvictionOptions } from "./manager.ts";
 
@@ -21,7 +23,12 @@ afterAll(() => rmSync(rootDir, { recursive: true }));
 /** A threshold above any machine's memory, so that it is always met. */
 const ENDLESS = "1000Pi";
 
-function node(pods: coreV1.Pod[], thresholds: Threshold[], options: Partial<EvictionOptions> = {}) {
+function node(
+  pods: coreV1.Pod[],
+  thresholds: Threshold[],
+  options: Partial<EvictionOptions> = {},
+  context: object = {},
+) {
   const clock = new SimulatedClock();
   const volumeStats = { of: () => new Map() };
   const [ended, warned, events]: [[string, TerminationCause][], string[], string[]] = [[], [], []];
@@ -45,6 +52,7 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[], options: Partial<Evic
           void events.push(`${about.name} ${reason}`),
       },
       clock,
+      ...context,
     } as unknown as PodContext,
     thresholds,
     pressureTransitionPeriod: 0,
@@ -165,3 +173,130 @@ test.each([true, false])(
     expect(manager.conditions).toEqual(watchesMemory ? ["MemoryPressure"] : []);
   },
 );
+
+describe("on a full disk of 1 MiB", () => {
+  const MUCH = 64 << 10;
+  const emptyDirs = `${rootDir}/files/volumes/kubernetes.io~empty-dir`;
+  mkdirSync(emptyDirs, { recursive: true });
+  writeFileSync(`${emptyDirs}/data`, randomBytes(MUCH));
+
+  interface Disk {
+    /** The mount point of the images. */
+    imageFs?: string;
+    /** The mount point that has no free space. */
+    full?: string;
+    thresholds?: Threshold[];
+    options?: Partial<EvictionOptions>;
+  }
+
+  /** The pod "files" uses much in an emptyDir volume, and those named "layer" in a container. */
+  function start(pods: coreV1.Pod[], { imageFs = rootDir, full = rootDir, ...more }: Disk = {}) {
+    const capacity = spyOn(machine, "fileSystemCapacity").mockImplementation((path) => ({
+      total: 1 << 20,
+      available: path === full ? 0 : 1 << 19,
+      inodes: 0,
+      inodesFree: 0,
+    }));
+    const removed: string[] = [];
+    const scan = { count: 0, duration: 0 };
+    const containerStats = async ({ containerId }: { containerId: string }) => {
+      scan.count++;
+      started.clock.advance(scan.duration);
+      const value = containerId === "layer" ? BigInt(MUCH) : 0n;
+      return { stats: { writableLayer: { usedBytes: { value } } } };
+    };
+    const imageFilesystems = [{ fsId: { mountpoint: imageFs } }];
+    const isFinished = ({ status }: coreV1.Pod) => status?.phase === "Failed";
+    const fullDisk = {
+      finishedPods: () => pods.filter(isFinished),
+      removeContainers: async ({ metadata }: coreV1.Pod) => void removed.push(metadata.name!),
+    };
+    const started = node(
+      pods.filter((each) => !isFinished(each)),
+      more.thresholds ?? [],
+      { fullDisk, ...more.options },
+      {
+        cri: {
+          image: { imageFsInfo: async () => ({ imageFilesystems }) },
+          runtime: { containerStats },
+        },
+        pleg: { get: (id: string) => ({ containers: [{ id }] }) },
+        volumes: { podDir: (uid: string) => `${rootDir}/${uid}` },
+      },
+    );
+    return { ...started, removed, scan, [Symbol.dispose]: () => capacity.mockRestore() };
+  }
+
+  const OTHER_DISK = "/proc";
+  const unmet = (signal: Threshold["signal"]): Threshold[] => [
+    { signal, value: "0", gracePeriod: 0 },
+  ];
+
+  test.each<[string, Disk, string[]]>([
+    ["with one disk, layers and files count", {}, ["layer", "files"]],
+    [
+      "the same holds if only the images' quota is used up",
+      { imageFs: emptyDirs, full: emptyDirs },
+      ["layer", "files"],
+    ],
+    ["only files count on the kubelet's own disk", { imageFs: OTHER_DISK }, ["files"]],
+    [
+      "only layers count on the images' own disk",
+      { imageFs: OTHER_DISK, full: OTHER_DISK },
+      ["layer"],
+    ],
+    ["no pod is evicted while there is room", { full: "" }, []],
+    ["no pod is evicted unless the rule is enabled", { options: { fullDisk: undefined } }, []],
+    [
+      "a disk threshold replaces the rule",
+      { thresholds: [...unmet("memory.available"), ...unmet("nodefs.available")] },
+      [],
+    ],
+    [
+      "a memory threshold does not replace the rule",
+      { thresholds: unmet("memory.available") },
+      ["layer", "files"],
+    ],
+  ])("%s", async (_, disk, expected) => {
+    const evicted: string[] = [];
+    for (const hog of ["layer", "files"]) {
+      using n = start([pod("small", 0), pod(hog, 10)], disk);
+      await n.manager.synchronize();
+      evicted.push(...n.ended.map(([name]) => name));
+    }
+    expect(evicted).toEqual(expected);
+  });
+
+  test("the pod is evicted at once, as a disruption, and the node gets no condition", async () => {
+    using n = start([pod("layer", 0)]);
+    await n.manager.synchronize();
+    const message = expect.stringContaining("The pod was using 64Ki");
+    expect(n.ended).toEqual([
+      ["layer", { reason: "Evicted", grace: 1, disruption: true, message }],
+    ]);
+    expect([...n.manager.evictions]).toEqual([["nodefs.available", 1]]);
+    expect([n.manager.conditions, n.removed]).toEqual([[], []]);
+  });
+
+  test("a finished pod loses its containers instead", async () => {
+    using n = start([pod("small", 0), { ...pod("layer", 0), status: { phase: "Failed" } }]);
+    await n.manager.synchronize();
+    expect([n.removed, n.ended]).toEqual([["layer"], []]);
+    expect(n.warned).toEqual([expect.stringMatching(/^EvictionThresholdMet: .*\/layer$/)]);
+  });
+
+  test.each([
+    [100, 2000],
+    [5000, 30_000],
+  ])("a scan of %d ms that finds no such pod is repeated after %d ms", async (duration, pause) => {
+    using n = start([pod("small", 0)]);
+    n.scan.duration = duration;
+    const counts: number[] = [];
+    for (const ms of [0, pause - 1, 1]) {
+      n.clock.advance(ms);
+      await n.manager.synchronize();
+      counts.push(n.scan.count);
+    }
+    expect(counts).toEqual([1, 1, 2]);
+  });
+});

@@ -49,6 +49,19 @@ describe("credentials", () => {
     expect(users("a.example.com/app", ["*.example.com"])).toEqual(["*.example.com"]);
     expect(users("a.b.example.com/app", ["*.example.com"])).toEqual([]);
   });
+  test("match one character by ?, any number by *, and others only by themselves", () => {
+    const globs = [
+      "eu-?.io",
+      "e*.io",
+      "eu-1*.io",
+      "eu?.io",
+      "eu-1?.io",
+      "u-1.io",
+      "eu.io",
+      "eu+-1.io",
+    ];
+    expect(users("eu-1.io/app", globs).sort()).toEqual(["e*.io", "eu-1*.io", "eu-?.io"]);
+  });
   test("match a path by its prefix, and never a port by a glob", () => {
     const paths = ["https://r.io/v2/", "*.io/team/app", "r.io/te", "r.io/v2/team/app", "r.io/x"];
     expect(users("r.io/team/app", paths)).toEqual([

@@ -1,5 +1,5 @@
 // Tests which pods may use an image that is already on the node.
-import { afterAll, beforeEach, expect, test } from "bun:test";
+import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import { DEFAULT_VERSION } from "../../api/version.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { until } from "../../testing/until.ts";
 import type { Cri } from "../cri/client.ts";
+import * as machine from "../node/machine.ts";
 import { kubeletOptions } from "../settings.ts";
 import { ImageCollector } from "./collector.ts";
 import { authOf, type DockerConfig } from "./credentials.ts";
@@ -32,7 +33,7 @@ class Runtime {
       imageStatus: async ({ image }: { image: { image: string } }) => {
         const id = [...this.images].find((i) => i === image.image || this.#id(image.image) === i);
         const annotations = { [KEEP_IMAGE_ANNOTATION]: String(id?.includes("loaded")) };
-        const repoTags = [...this.aliases.keys()];
+        const repoTags = [...this.aliases.keys()].filter((name) => !name.includes("@"));
         return { image: id && { id, size: 1n, repoTags, username: "", spec: { annotations } } };
       },
       pullImage: async ({
@@ -173,6 +174,14 @@ test("a private image stays private under a second name whose pull was interrupt
   new PullRecords(root).recordPullIntent(mirrored);
   for (const name of [image, mirrored, mirrored])
     expect(await start(name, [], "Never")).toEqual(["ErrImageNeverPull", []]);
+});
+
+test("a private image stays private under a name that is none of its tags", async () => {
+  const image = "reg.test/private:1";
+  const other = `reg.test/other/private@sha256:${"0".repeat(64)}`;
+  await start(image, [secret("a", "right")]);
+  runtime.aliases.set(image, image).set(other, image);
+  expect(await start(other, [], "Never")).toEqual(["ErrImageNeverPull", []]);
 });
 
 test("a pull is remembered after a restart, even if its record is corrupt or missing", async () => {
@@ -349,3 +358,46 @@ test("a collection spares image volumes, passes over a busy image, and reports i
     "ImageGCFailed",
   ]);
 });
+
+test.each<[number, number[], number, string]>([
+  [85, [16], 0, "done"],
+  [85, [15], 5, "done"],
+  [85, [50, 13, 15], 7, "done"],
+  [85, [15, 13], 7, "done"],
+  [100, [0], 0, "done"],
+  [
+    85,
+    [15, 9],
+    10,
+    "(91% of 100 B used). Failed to free sufficient space by deleting unused images (freed 10 bytes)",
+  ],
+])(
+  "with a threshold of %d%% and disks that have %j%% free, %d images go to reach 80%%",
+  async (imageGCHighThresholdPercent, free, deleted, expected) => {
+    using _ = spyOn(machine, "fileSystemCapacity").mockImplementation((path) => ({
+      total: 100,
+      available: Number(path),
+      inodes: 0,
+      inodesFree: 0,
+    }));
+    const imageFilesystems = [{}, ...free.map((each) => ({ fsId: { mountpoint: String(each) } }))];
+    Object.assign(runtime.cri.image, { imageFsInfo: async () => ({ imageFilesystems }) });
+    const settings = withDefaults(kubeletOptions, {
+      imageGCHighThresholdPercent,
+      imageMinimumGCAge: 0,
+    });
+    const collector = new ImageCollector(runtime.cri, manager, settings, { info() {} } as never);
+    const fill = (): void => {
+      for (let i = 0; i < 10; i++) runtime.images.add(`sha256:${i}`);
+    };
+    fill();
+    const outcome = await collector.collect().then(() => "done", String);
+    expect(outcome).toContain(expected);
+    expect(runtime.images.size).toBe(10 - deleted);
+    fill();
+    expect([await collector.makeRoom(false), runtime.images.size]).toEqual([
+      deleted > 0,
+      10 - deleted,
+    ]);
+  },
+);

@@ -108,3 +108,64 @@ test("pod-level memory throttles the pod, and no container without a limit (kube
   expect(podMemoryHigh(withPodLevel("3Gi", "3Gi"), 0.5)).toBe(Number.POSITIVE_INFINITY);
   expect(podMemoryHigh(sized({ limits: { memory: "1Gi" } })[0], 0.5)).toBeUndefined();
 });
+
+test.each<
+  [string, coreV1.ResourceRequirements, coreV1.ResourceRequirements | undefined, number, string]
+>([
+  ["between its request and its limit", burstable, undefined, 4 * GIB, String(3 * GIB)],
+  [
+    "between its request and the node's memory",
+    { requests: { memory: "2Gi" } },
+    undefined,
+    0,
+    String(5 * GIB),
+  ],
+  [
+    "at a whole page",
+    { limits: { memory: String(2 * GIB + 2) } },
+    undefined,
+    2 * GIB + 2,
+    String(GIB),
+  ],
+  [
+    "by its own limit in a pod with a limit",
+    burstable,
+    { limits: { memory: "6Gi" } },
+    4 * GIB,
+    String(3 * GIB),
+  ],
+  [
+    "by the node's memory in a pod without a memory limit",
+    {},
+    { limits: { cpu: "1" } },
+    0,
+    String(4 * GIB),
+  ],
+  [
+    "only with its pod if just that has a memory limit",
+    { limits: { cpu: "1" } },
+    { limits: { memory: "6Gi" } },
+    6 * GIB,
+    "max",
+  ],
+])("a container is throttled %s", (_, own, resources, limit, expected) => {
+  const throttling = node(2, {
+    hasCgroupFile: () => true,
+    memoryThrottling: { factor: 0.5, allocatable: 8 * GIB },
+  });
+  const { unified } = memoryControls(...sized(own, { resources }), BigInt(limit), throttling);
+  expect(unified["memory.high"]).toBe(expected);
+});
+
+test.each<[string, coreV1.ResourceRequirements, coreV1.ResourceRequirements, number | undefined]>([
+  ["only a limit", {}, { limits: { memory: "4Gi" } }, 3 * GIB],
+  [
+    "only a request, and its container's limit",
+    burstable,
+    { requests: { memory: "2Gi" } },
+    3.5 * GIB,
+  ],
+  ["no limit", {}, { requests: { memory: "2Gi" } }, undefined],
+])("the memory.high of a pod whose pod-level resources have %s", (_, own, resources, expected) => {
+  expect(podMemoryHigh(sized(own, { resources })[0], 0.75)).toBe(expected);
+});

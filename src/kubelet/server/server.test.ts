@@ -180,10 +180,12 @@ test("a command's output comes through, and its connections leave nothing behind
 async function restricted(
   settings: Partial<ServerSettings>,
   context: object = {},
+  more: Partial<KubeletServerOptions> = {},
 ): Promise<{ address: string } & AsyncDisposable> {
   const { options } = server;
   const other = await KubeletServer.start({
     ...options,
+    ...more,
     context: { ...options.context, ...context },
     settings: withDefaults(serverOptions, settings),
   });
@@ -240,6 +242,43 @@ test("debugging handlers and the node's logs can be turned off", async () => {
       streams,
     ),
   ).rejects.toThrow("disabled");
+});
+
+test("/healthz is open only to clients without credentials, while anonymous ones are allowed", async () => {
+  const transport = { create: async () => ({ status: {} }) };
+  await using open = await restricted({}, { transport });
+  await using closed = await restricted({ anonymousAuth: false }, { transport });
+  const user = Pki.open(join(dir, "pki")).leaf({ name: "user", commonName: "user" });
+  const statusOf = async (url: string, client = {}, headers = {}): Promise<number> =>
+    (await fetch(url, { tls: { ca, ...client }, headers, keepalive: false })).status;
+  expect([
+    await statusOf(`${open.address}/healthz/ping`),
+    await statusOf(`${open.address}/healthz/syncloop`),
+    await statusOf(`${open.address}/healthz`, {}, { authorization: "Bearer unknown" }),
+    await statusOf(`${open.address}/healthz`, user),
+    await statusOf(`${closed.address}/healthz`),
+    await statusOf(`${closed.address}/healthz`, admin),
+  ]).toEqual([200, 401, 401, 403, 401, 200]);
+});
+
+test("/volumes streams its handler's answer to an authorized POST", async () => {
+  async function* handleVolumeRequest(method: string, args: unknown): AsyncIterable<Uint8Array> {
+    if (method === "broken") throw new Error("no such volume");
+    for (const text of [method, JSON.stringify(args)]) yield Buffer.from(text);
+  }
+  await using serving = await restricted({}, {}, { handleVolumeRequest });
+  const post = (url: string, client: object = admin): Promise<Response> =>
+    fetch(url, { method: "POST", body: '{"a":1}', tls: { ca, ...client }, keepalive: false });
+  const answer = await post(`${serving.address}/volumes/read`);
+  expect([answer.status, answer.headers.get("content-type"), await answer.text()]).toEqual([
+    200,
+    "application/octet-stream",
+    'read{"a":1}',
+  ]);
+  using _ = { [Symbol.dispose]: setLogWriter(() => {}) };
+  expect((await post(`${serving.address}/volumes/broken`)).status).toBe(500);
+  expect((await post(`${serving.address}/volumes/read`, {})).status).toBe(401);
+  expect((await post(`${server.address}/volumes/read`)).status).toBe(404);
 });
 
 test("a stream works under an idle timeout, and ends when it is silent", async () => {
