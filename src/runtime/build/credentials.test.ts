@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { BuildContext } from "./context.ts";
 import { copiedCredentials } from "./copied-credentials.ts";
+import { isCredentialFile, isInDependency } from "./credentials.ts";
 import { openProject } from "./project.ts";
 
 const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
@@ -144,4 +145,41 @@ test("a file: dependency is searched like the project's own files, and an etcd s
   ]);
   expect(context.gitIgnoredPaths).toEqual(["node_modules/@own/lib/local.json"]);
   expect(context.sensitivePaths).toEqual(["snapshot.db"]);
+});
+
+test("a file is recognized by its content, unless it is a program, a template or binary", () => {
+  const rsa = generateKeyPairSync("rsa", { modulusLength: 1024 });
+  const url = "db: postgres://me:hunter2@db.example.com/";
+  const cases: [path: string, content: string | Buffer | undefined, isCredential: boolean][] = [
+    ["/pkcs1", rsa.privateKey.export({ type: "pkcs1", format: "der" }), true],
+    [
+      "/ed25519",
+      generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "der" }),
+      true,
+    ],
+    ["/sequence.der", Buffer.from([0x30, 3, 2, 1, 1]), false],
+    ["/sequence.key", Buffer.from([0x30, 3, 2, 1, 1]), true],
+    ["/ssh.key", "ssh-ed25519 AAAAC3Nza", false],
+    ["/link.key", undefined, true],
+    ["/link", undefined, false],
+    ["/db.yaml", url, true],
+    ["/db.example.yaml", url, false],
+    ["/db.ts", url, false],
+    ["/db.bin", `\0${url}`, false],
+    ["/key.example", pem, true],
+    ["/header.txt", "-----BEGIN PRIVATE KEY-----", false],
+  ];
+  const isCredential = (path: string, content: string | Buffer | undefined): boolean =>
+    isCredentialFile(path, () => (typeof content === "string" ? Buffer.from(content) : content));
+  expect(cases.map(([path, content]) => [path, isCredential(path, content)])).toEqual(
+    cases.map(([path, , expected]) => [path, expected]),
+  );
+});
+
+test("only the files of published packages may have keys", () => {
+  const paths = ["/a.key", "/node_modules/own/a.key", "/node_modules/a/node_modules/own/a.key"];
+  const published = ["/node_modules/owner/a.key", "/node_modules/own/node_modules/a/a.key"];
+  expect([...paths, ...published].filter((path) => isInDependency(path, ["lib", "own"]))).toEqual(
+    published,
+  );
 });

@@ -385,8 +385,40 @@ test.each([
   expect(signalNumber(name)).toBe(number);
 });
 
-test("the pause program is an ELF file for both architectures", async () => {
-  expect(pauseProgram("arm64").readUInt16LE(18)).toBe(183);
+test.each([
+  ["x64", 62, "6a00", "ebf9"],
+  ["arm64", 183, "ff8300d1", "f9ffff17"],
+])(
+  "the pause program for %s is a static ELF file that loads all of itself",
+  (arch, machine, first, last) => {
+    const file = pauseProgram(arch);
+    const u16 = (at: number): number => file.readUInt16LE(at);
+    const u32 = (at: number): number => file.readUInt32LE(at);
+    const u64 = (at: number): number => Number(file.readBigUInt64LE(at));
+    expect(file.toString("latin1", 0, 7)).toBe("\x7fELF\x02\x01\x01");
+    // e_type, e_machine, e_version, e_ehsize, e_phentsize and e_phnum.
+    expect([u16(16), u16(18), u32(20), u16(52), u16(54), u16(56)]).toEqual([
+      2,
+      machine,
+      1,
+      64,
+      56,
+      1,
+    ]);
+    const segment = u64(32);
+    const [offset, address, physical, ...sizes] = [8, 16, 24, 32, 40, 48].map((at) =>
+      u64(segment + at),
+    );
+    // A PT_LOAD segment that can be read and executed, but not written.
+    expect([u32(segment), u32(segment + 4), offset, physical]).toEqual([1, 5, 0, address]);
+    expect(sizes).toEqual([file.length, file.length, 4096]);
+    const code = file.toString("hex", u64(24) - address!);
+    expect(code).toStartWith(first);
+    expect(code).toEndWith(last);
+  },
+);
+
+test("other architectures have no pause program", () => {
   expect(() => pauseProgram("mips")).toThrow("no pause program for mips");
 });
 
