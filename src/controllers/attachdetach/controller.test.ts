@@ -2,7 +2,7 @@
 // kubelet.
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { DEFAULT_VERSION } from "../../api/version.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
 import {
   csiDrivers,
   nodes,
@@ -26,7 +26,10 @@ afterEach(async () => {
 const csi = { driver: "disk.example.com", volumeHandle: "v1" };
 const IN_USE = "kubernetes.io/csi/disk.example.com^v1";
 
-async function cluster(attachRequired = true) {
+async function cluster(
+  attachRequired = true,
+  kubernetesVersion: KubernetesVersion = DEFAULT_VERSION,
+) {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   await resource(api, csiDrivers).create({
@@ -50,7 +53,7 @@ async function cluster(attachRequired = true) {
   for (const name of ["one", "two"])
     await resource(api, nodes).create({ metadata: { name }, spec: {} });
   const manager = new CheckedManager({
-    kubernetesVersion: DEFAULT_VERSION,
+    kubernetesVersion,
     transport: api,
     clock,
     controllers: ["attachdetach"],
@@ -159,6 +162,29 @@ test("a driver with attachRequired: false gets no VolumeAttachment", async () =>
   await c.api.idle();
   expect(await c.on()).toEqual([]);
 });
+
+test.each([
+  [
+    "1.35",
+    `Multi-Attach error for volume "pv" Volume is already exclusively attached to one node and can't be attached to another`,
+  ],
+  [
+    "1.36",
+    'Waiting for detach for volume "pv" Volume is already exclusively attached to one node, waiting on detach before it can be attached to another node',
+  ],
+] as const)(
+  "in %s, a pod is told in upstream's words that its volume is still mounted",
+  async (version, message) => {
+    const c = await cluster(true, version);
+    await c.run("a", "one");
+    await c.status("one", { volumesInUse: [IN_USE] });
+    await c.pass();
+    await c.end("a");
+    await c.run("b", "two");
+    await c.pass();
+    expect(c.events()).toEqual([message]);
+  },
+);
 
 test("two PVs with one handle are one volume", async () => {
   const c = await cluster();
