@@ -1,69 +1,34 @@
 import { expect, test } from "bun:test";
 import * as z from "zod";
+import { MAX_ANNOTATIONS_BYTES } from "../../api/validation/meta.ts";
 import { customResource } from "../custom-resource.ts";
 import type { Collection } from "../resources.ts";
 import { applyProblemOf } from "./applied.ts";
-import { checkConversions } from "./check-conversions.ts";
 import { convertedTo } from "./conversion.ts";
 import { conversionWebhook } from "./conversion-webhook.ts";
-import { matchItems } from "./match-items.ts";
+import { sizeOf } from "./losses.ts";
 import { lossProblemOf } from "./protection.ts";
-
-// biome-ignore lint/suspicious/noExplicitAny: the objects change their version
-type Any = any;
-
-const V1 = "example.com/v1";
-const V2 = "example.com/v2";
-const KEPT = "operator.kubun.dev/v2";
-const LABEL = "operator.kubun.dev/conversion";
-const text = z.string().optional();
-const number = z.int().optional();
-const names = { group: "example.com", kind: "Site", plural: "sites" };
-
-function versioned(
-  first: Any,
-  second: Any,
-  up: (spec: Any) => Any,
-  down: (spec: Any) => Any,
-  storage = false,
-): Any {
-  const of = customResource({ ...names, version: "v1", spec: first });
-  const previous: Any = {
-    of,
-    storage,
-    up: ({ spec }: Any) => ({ spec: up(spec) }),
-    down: ({ spec }: Any) => ({ spec: down(spec) }),
-  };
-  return customResource({
-    ...names,
-    version: "v2",
-    spec: second,
-    status: z.object({ url: text }),
-    previous,
-  });
-}
-
-const same = (spec: Any): Any => spec;
-const sitesStoredAs = (version: string) =>
-  versioned(
-    z.object({ port: number, secret: text, layout: text }),
-    z.object({
-      listeners: z.array(z.object({ port: z.int().max(65_535), name: text })).optional(),
-      tls: z.object({ secret: z.string(), version: text }).optional(),
-      env: z.record(z.string(), z.string()).optional(),
-    }),
-    ({ port, secret }) => ({ listeners: port && [{ port }], tls: secret && { secret } }),
-    ({ listeners, tls }) => ({ port: listeners?.[0]?.port, secret: tls?.secret }),
-    version === "v1",
-  );
-const sites = sitesStoredAs("v2");
-
-const objectOf = (apiVersion: string, spec: object, metadata = {}): Any => ({
-  apiVersion,
-  kind: "Site",
-  metadata: { name: "a", uid: "1", ...metadata },
-  spec,
-});
+import {
+  type Any,
+  deletionTimestamp,
+  huge,
+  KEPT,
+  LABEL,
+  large,
+  names,
+  number,
+  objectOf,
+  same,
+  sites,
+  sitesStoredAs,
+  text,
+  unfit,
+  V1,
+  V2,
+  versioned,
+  withKept,
+  withMetadata,
+} from "./testing/sites.ts";
 
 /** The v2 spec, after a client of v1 has replaced the spec that it saw. */
 function afterEdit(of: Collection, before: object, edited: object): unknown {
@@ -71,6 +36,7 @@ function afterEdit(of: Collection, before: object, edited: object): unknown {
   return convertedTo(of, { ...view, spec: edited }, V2).spec;
 }
 
+const empty = () => ({});
 const listeners = [{ port: 80, name: "http" }, { port: 443 }];
 
 test("an edit of a list's first item keeps its hidden fields, and the other items", () => {
@@ -133,51 +99,6 @@ test("a list keeps its order through a version that has a map", () => {
   expect(afterEdit(of, listOf("z1", "b2", "y3"), { env: { a: "0", b: "4", z: "1" } })).toEqual(
     listOf("z1", "b4", "a0"),
   );
-});
-
-test.each([
-  [
-    ["a", "b", "c"],
-    ["c", "a"],
-    [1, undefined, 0],
-  ],
-  [
-    ["a", "b", "c"],
-    ["a", "x", "c"],
-    [0, 1, 2],
-  ],
-  [
-    ["a", "b"],
-    ["b", "x"],
-    [undefined, 0],
-  ],
-  [
-    ["a", "a"],
-    ["a", "b", "a"],
-    [0, 2],
-  ],
-  [
-    [{ port: 1 }, { port: 1 }],
-    [
-      { port: 2, x: 1 },
-      { port: 1, x: 2 },
-      { port: 1, x: 3 },
-    ],
-    [1, 2],
-  ],
-  [
-    [
-      { id: 1, n: 0 },
-      { id: 2, n: 0 },
-    ],
-    [
-      { id: 2, n: 5 },
-      { id: 1, n: 6 },
-    ],
-    [1, 0],
-  ],
-])("the items of %j are found in %j", (first, second, indexes) => {
-  expect(matchItems(first, second)).toEqual(indexes);
 });
 
 test("an object with an annotation for each field, as 0.10.0 wrote them, converts and can be edited", () => {
@@ -254,7 +175,6 @@ test("server-side apply removes one hidden field, or is refused if there are too
 
 test("no default takes the place of a hidden field that server-side apply has dropped", () => {
   const mode = z.string().default("standard");
-  const empty = () => ({});
   const of = versioned(z.object({}), z.object({ a: mode, b: mode }), empty, empty);
   for (const b of ["standard", "fast"])
     expect(afterRemoval({ a: "fast", b }, { b }, applied, of)).toEqual({ b });
@@ -287,13 +207,6 @@ test("an apply is refused if it has lost a field or an item that its manager sti
   expect(problemOf({}, {}, "status")).toBeUndefined();
 });
 
-const withKept = (losses: unknown): Any =>
-  objectOf(
-    V1,
-    {},
-    { annotations: { [KEPT]: typeof losses === "string" ? losses : JSON.stringify(losses) } },
-  );
-
 test.each([
   ["[", "is damaged"],
   [[{ path: ["metadata", "name"], value: "b" }], "is damaged"],
@@ -316,16 +229,6 @@ test("an annotation sets neither a prototype nor a status", () => {
   expect(
     lossProblemOf(sites, { object: { ...object, spec: { port: 1 } }, old: object }),
   ).toBeUndefined();
-});
-
-const large = objectOf(V1, { port: 1, layout: "x".repeat(300_000) });
-const unfit = objectOf(V1, { port: 70_000 });
-const huge = objectOf(V2, { env: { a: "x".repeat(300_000) } });
-const deletionTimestamp = "2030-01-01T00:00:00Z";
-
-const withMetadata = (object: Any, change: object): Any => ({
-  ...object,
-  metadata: { ...object.metadata, ...change },
 });
 
 async function review(objects: object[], desiredAPIVersion: string): Promise<Any> {
@@ -393,57 +296,6 @@ test("a write must convert to the storage version and to the newest", () => {
   expect(problemsIn("v1", true)).toEqual([false, false, true]);
 });
 
-const ports = z.object({ ports: z.array(z.int()) });
-const note = z.object({ note: text });
-let calls = 0;
-
-test("checkConversions accepts conversions that hide fields and items", async () => {
-  const port = z.int().min(1).max(65_535);
-  await checkConversions(
-    versioned(
-      z.object({ host: z.hostname(), port }),
-      z.object({ listeners: z.array(z.object({ host: z.hostname(), port, name: text })).min(1) }),
-      (spec) => ({ listeners: [spec] }),
-      (spec) => spec.listeners[0],
-    ),
-  );
-});
-
-test.each([
-  [
-    "throws",
-    versioned(
-      note,
-      ports,
-      () => ({ ports: [] }),
-      (spec) => ({ note: spec.ports[0].toString() }),
-    ),
-    '{"ports":[]}}: cannot convert',
-  ],
-  ["gives what its schema refuses", sites, "listeners"],
-  ["forgets a field", versioned(note, note, () => ({}), same), "spec.note"],
-  [
-    "depends on the time",
-    versioned(note, note, () => ({ note: `${calls++}` }), same),
-    "twice gives two results",
-  ],
-])("checkConversions finds a conversion that %s", async (_, of, message) => {
-  await expect(checkConversions(of)).rejects.toThrow(message);
-});
-
-test("checkConversions asks for examples of a pattern that it cannot meet", async () => {
-  const spec = z.object({ id: z.string().regex(/^id-\d{4}$/) });
-  const of = versioned(spec, spec, same, same);
-  await expect(checkConversions(of)).rejects.toThrow("pass examples");
-  await checkConversions(
-    of,
-    [V1, V2].map((version) => objectOf(version, { id: "id-1234" })),
-  );
-  await expect(checkConversions(of, [objectOf(V2, { id: "x" })])).rejects.toThrow(
-    "an example of v2 is invalid",
-  );
-});
-
 test("the hidden entries of a map stay if a client leaves out the map that it sees as empty", () => {
   const entries = (env: Any, change: (entry: Any) => Any): Any =>
     env &&
@@ -464,4 +316,431 @@ test("the hidden entries of a map stay if a client leaves out the map that it se
   const env = { S: { secret: "s" } };
   for (const before of [env, { ...env, A: { value: "a" } }])
     expect(afterEdit(of, { port: 1, env: before }, { port: 2 })).toEqual({ port: 2, env });
+});
+
+function failureOf(of: Collection, object: Any, apiVersion: string): Any {
+  try {
+    convertedTo(of, object, apiVersion);
+  } catch (error) {
+    return error;
+  }
+}
+
+/** A resource whose `up` and `down` get and return whole objects. */
+const withFunctions = (up: Any, down: Any, status: Any = z.object({ url: text })): Any => {
+  const spec = z.object({ note: text });
+  const of = customResource({ ...names, version: "v1", spec, status: z.object({ host: text }) });
+  return customResource({ ...names, version: "v2", spec, status, previous: { of, up, down } });
+};
+
+test("an object passes through each version between two, and keeps the fields of all", () => {
+  const V3 = "example.com/v3";
+  const of = customResource({
+    ...names,
+    version: "v3",
+    spec: z.object({ c: z.int(), third: text }),
+    previous: {
+      of: versioned(
+        z.object({ a: z.int(), first: text }),
+        z.object({ b: z.int() }),
+        ({ a }) => ({ b: a + 1 }),
+        ({ b }) => ({ a: b - 1 }),
+      ),
+      up: ({ spec }: Any) => ({ spec: { c: spec.b * 10 } }),
+      down: ({ spec }: Any) => ({ spec: { b: spec.c / 10 } }),
+    } as Any,
+  });
+  const oldest = objectOf(V1, { a: 1, first: "x" });
+  const newest = convertedTo(of, oldest, V3);
+  expect(newest).toMatchObject({ apiVersion: V3, spec: { c: 20 } });
+  expect(convertedTo(of, newest, V2)).toEqual(convertedTo(of, oldest, V2));
+  expect(convertedTo(of, oldest, V2).spec).toEqual({ b: 2 });
+  expect(convertedTo(of, newest, V1)).toEqual(oldest);
+  expect(convertedTo(of, newest, V3)).toEqual(newest);
+  const edited = convertedTo(of, { ...newest, spec: { c: 50, third: "y" } }, V1);
+  expect(edited.spec).toEqual({ a: 4, first: "x" });
+  expect(convertedTo(of, edited, V3).spec).toEqual({ c: 50, third: "y" });
+});
+
+test("a version that the operator lacks fails the whole review, and gets no stand-in", async () => {
+  const unknown = "example.com/v9";
+  for (const [from, to] of [
+    [unknown, V2],
+    [V1, unknown],
+  ] as const)
+    expect(await review([objectOf(from, {})], to)).toEqual({
+      uid: "1",
+      result: { status: "Failure", message: expect.stringContaining(`does not know ${unknown}`) },
+      failures: [expect.stringContaining(unknown)],
+    });
+});
+
+test("up gets a copy of the object in its own version, and down one in the next", () => {
+  const seen: Any[] = [];
+  const convert = (object: Any): Any => {
+    seen.push(structuredClone(object));
+    object.metadata.name = "changed";
+    return { spec: object.spec };
+  };
+  const object = objectOf(V1, { note: "n" });
+  expect(convertedTo(withFunctions(convert, convert), object, V2)).toEqual(
+    objectOf(V2, { note: "n" }),
+  );
+  expect(seen).toEqual([objectOf(V1, { note: "n" }), objectOf(V2, { note: "n" })]);
+});
+
+test.each([
+  ["is async", async (object: Any) => object, "cannot be async"],
+  ["returns the spec itself", ({ spec }: Any) => spec, "must return { spec }"],
+  [
+    "returns a wrong spec",
+    () => ({ spec: { note: 1 } }),
+    "v2 does not allow the result: spec.note",
+  ],
+  ["returns a wrong status", () => ({ spec: {}, status: { url: 1 } }), "the result: status.url"],
+])("an up that %s fails the conversion, and the image gets the blame", (_, up, reason) => {
+  const { message } = failureOf(withFunctions(up, same), objectOf(V1, {}), V2);
+  expect(message).toStartWith(`cannot convert a to ${V2}: `);
+  expect(message).toContain(reason);
+  expect(message).toEndWith("deploy an image whose up and down accept this object");
+});
+
+test("a refused edit names its cause and the version in which to make it", () => {
+  expect(() => afterEdit(sites, { listeners }, {})).toThrow(
+    `cannot convert a to ${V2}: this edit would lose`,
+  );
+});
+
+test("a converted status keeps its conditions, and may lack required fields", () => {
+  const of = withFunctions(
+    ({ spec, status }: Any) => ({ spec, status: status && { url: status.host } }),
+    ({ spec, status }: Any) => ({ spec, status: status && { host: status.url } }),
+    z.object({ url: text, ready: z.boolean() }),
+  );
+  const conditions = [{ type: "Ready", status: "True" }];
+  const stored = { ...objectOf(V1, {}), status: { host: "a", conditions } };
+  expect(convertedTo(of, stored, V2).status).toEqual({ url: "a", conditions });
+  expect(convertedTo(of, objectOf(V1, {}), V2)).toStrictEqual(objectOf(V2, {}));
+});
+
+test("the result gets the defaults of its version, and loses the fields that this lacks", () => {
+  const of = versioned(
+    z.object({}),
+    z.object({ mode: z.string().default("standard") }),
+    () => ({ unknown: 1 }),
+    empty,
+  );
+  expect(convertedTo(of, objectOf(V1, {}), V2)).toEqual(objectOf(V2, { mode: "standard" }));
+});
+
+const hosts = (up: (spec: Any) => Any): Any =>
+  versioned(
+    z.object({ host: z.string(), port: number, note: text }),
+    z.object({ url: z.string(), number, note: text, mode: z.string().default("standard") }),
+    up,
+    ({ url, number, note }) => ({ host: url.slice(2), port: number, note }),
+  );
+
+test("an object that apply has stripped of a required field gets no placeholder and no default", () => {
+  const of = hosts(({ host, port }) => ({ url: `//${host.trim()}`, number: port }));
+  expect(convertedTo(of, objectOf(V1, { port: 1 }), V2).spec).toEqual({ number: 1 });
+  expect(convertedTo(of, objectOf(V1, {}), V2).spec).toBeUndefined();
+});
+
+test("if up refuses a placeholder, the fields that both versions have remain", () => {
+  const of = hosts(({ host }) => ({ url: new URL(host).href }));
+  expect(convertedTo(of, objectOf(V1, { port: 1, note: "n" }), V2).spec).toEqual({ note: "n" });
+  expect(failureOf(of, objectOf(V1, { host: "x" }), V2).message).toContain("cannot convert");
+});
+
+test("a null that apply has left converts as an empty list or object", () => {
+  const spec = z.object({
+    items: z.array(z.object({ tags: z.array(z.string()).optional() })),
+    env: z.record(z.string(), z.string()).optional(),
+    maybe: z.array(z.string()).nullable(),
+    note: text,
+  });
+  const given = { items: [{ tags: null }], env: null, maybe: null, note: null };
+  expect(convertedTo(versioned(spec, spec, same, same), objectOf(V1, given), V2).spec).toEqual({
+    items: [{ tags: [] }],
+    env: {},
+    maybe: null,
+  });
+});
+
+test("an object that is older than a rule of its own version converts, and keeps hidden fields", () => {
+  const port = z.int().max(10);
+  const of = versioned(z.object({ port }), z.object({ port, note: text }), same, same);
+  expect(afterEdit(of, { port: 11, note: "n" }, { port: 12 })).toEqual({ port: 12, note: "n" });
+});
+
+test("hidden items stay if a client leaves out a list that it sees as empty, also within an item", () => {
+  const groupsOf = (item: Any) =>
+    z.object({ groups: z.array(z.object({ id: z.int(), ports: z.array(item).optional() })) });
+  const mapped = (change: (ports: Any[]) => Any[]) => (spec: Any) => ({
+    groups: spec.groups.map(({ id, ports }: Any) => ({ id, ports: ports && change(ports) })),
+  });
+  const of = versioned(
+    groupsOf(z.int()),
+    groupsOf(z.object({ port: z.int(), udp: z.boolean().optional() })),
+    mapped((ports) => ports.map((port) => ({ port }))),
+    mapped((ports) => ports.filter(({ udp }) => !udp).map(({ port }) => port)),
+  );
+  const ports = [{ port: 53, udp: true }];
+  expect(afterEdit(of, { groups: [{ id: 1, ports }] }, { groups: [{ id: 2 }] })).toEqual({
+    groups: [{ id: 2, ports }],
+  });
+});
+
+test("an empty object is a value, so its hidden fields do not bring it back", () => {
+  const of = versioned(
+    z.object({ tls: z.object({}).optional() }),
+    z.object({ tls: z.object({ version: text }).optional() }),
+    same,
+    same,
+  );
+  expect(afterEdit(of, { tls: { version: "1.3" } }, { tls: {} })).toEqual({
+    tls: { version: "1.3" },
+  });
+  expect(afterEdit(of, { tls: { version: "1.3" } }, {})).toEqual({});
+});
+
+test("a hidden field goes with its parent if down refuses it alone", () => {
+  const of = versioned(
+    z.object({ host: text }),
+    z.object({ server: z.object({ host: text, mtu: number }).optional() }),
+    ({ host }) => ({ server: host && { host } }),
+    ({ server }) => ({ host: server?.host.trim() }),
+  );
+  expect(afterEdit(of, { server: { host: "a", mtu: 1 } }, {})).toEqual({});
+});
+
+test("an edit that up normalizes keeps the hidden fields, and is read back as it was written", () => {
+  const of = versioned(
+    z.object({ host: z.string() }),
+    z.object({ host: z.string(), note: text }),
+    ({ host }) => ({ host: host.toLowerCase() }),
+    same,
+  );
+  const view = convertedTo(of, objectOf(V2, { host: "a", note: "n" }), V1);
+  const stored = convertedTo(of, { ...view, spec: { host: "B" } }, V2);
+  expect(stored.spec).toEqual({ host: "b", note: "n" });
+  expect(convertedTo(of, stored, V1).spec).toEqual({ host: "B" });
+});
+
+test("a user's annotations stay, and those of the object's own version are replaced", () => {
+  const stale = { [KEPT]: '[{"path":["spec","env"],"value":{"a":"1"}}]', [`${KEPT}.x`]: "" };
+  const object = objectOf(V2, {}, { annotations: { ...stale, team: "blue" } });
+  expect(convertedTo(sites, object, V1).metadata.annotations).toEqual({ team: "blue" });
+});
+
+test.each([
+  ["has no managers", {}, false],
+  [
+    "is applied in the other version",
+    { managedFields: [{ operation: "Apply", apiVersion: V1 }] },
+    false,
+  ],
+  ["is only updated", { managedFields: [{ operation: "Update", apiVersion: V2 }] }, false],
+  ["is new, and only updated", { uid: undefined, managedFields: [{ operation: "Update" }] }, false],
+  ["is applied by one of its managers", { managedFields: [{}, ...applied.managedFields] }, true],
+])("an object that %s has one annotation, or one for each hidden field", (_, metadata, isEach) => {
+  const view = convertedTo(sites, objectOf(V2, { env: envOf(2) }, metadata), V1);
+  expect(Object.keys(view.metadata.annotations!).length > 1).toBe(isEach);
+});
+
+const paddedTo = (size: number, spec: object, metadata: object = {}): Any => {
+  const kept = convertedTo(sites, objectOf(V2, spec, metadata), V1).metadata.annotations ?? {};
+  const annotations = { a: "x".repeat(size - sizeOf(kept) - 1) };
+  return objectOf(V2, spec, { ...metadata, annotations });
+};
+
+test("the kept fields may fill the annotations to the last byte", () => {
+  const spec = { env: envOf(9), listeners, tls: { secret: "a", version: "1" } };
+  expect(failureOf(sites, paddedTo(MAX_ANNOTATIONS_BYTES, spec), V1)).toBeUndefined();
+  const object = paddedTo(MAX_ANNOTATIONS_BYTES + 1, spec);
+  const { message, readable } = failureOf(sites, object, V1);
+  expect(message).toEndWith(
+    "262145 bytes, and the limit is 262144; patch it as v2 to shrink spec.env",
+  );
+  expect(readable).toEqual(objectOf(V1, { port: 80, secret: "a" }, object.metadata));
+});
+
+test("an object without hidden fields converts whatever the size of its annotations", () => {
+  expect(failureOf(sites, paddedTo(MAX_ANNOTATIONS_BYTES + 1, {}), V1)).toBeUndefined();
+});
+
+test("an applied object converts even if its own annotations leave no room for one for each field", () => {
+  const spec = { env: envOf(20) };
+  const view = convertedTo(sites, paddedTo(MAX_ANNOTATIONS_BYTES + 1, spec, applied), V1);
+  expect(convertedTo(sites, view, V2).spec).toEqual(spec);
+});
+
+const listed = versioned(
+  z.object({}),
+  z.object({
+    ports: z
+      .array(z.object({ port: z.int(), name: text }))
+      .meta({ "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["port"] })
+      .optional(),
+    tags: z.array(z.string()).meta({ "x-kubernetes-list-type": "set" }).optional(),
+    args: z.array(z.string()).optional(),
+  }),
+  empty,
+  empty,
+);
+const lists = {
+  ports: [
+    { port: 1, name: "a" },
+    { port: 2, name: "b" },
+  ],
+  tags: ["a", "b"],
+  args: ["x", "y"],
+};
+
+test.each([
+  ["an item of a keyed list", { ports: [{ port: 2, name: "b" }] }],
+  ["a field of such an item", { ports: [{ port: 1 }, { port: 2, name: "b" }] }],
+  ["an item of a set", { tags: ["b"] }],
+  ["a whole list", { args: undefined }],
+])("server-side apply removes %s that is hidden, and nothing else", (_, change) => {
+  const after = { ...lists, ...change };
+  expect(afterRemoval(lists, after, applied, listed)).toEqual(after);
+});
+
+test("server-side apply removes no item of a hidden atomic list", () => {
+  expect(afterRemoval(lists, { ...lists, args: ["x"] }, applied, listed)).toEqual(lists);
+});
+
+test("no default takes the place of the only hidden field, and the other defaults stay", () => {
+  const mode = z.string().default("standard");
+  const of = versioned(z.object({}), z.object({ a: mode, b: mode }), empty, empty);
+  expect(afterRemoval({ a: "fast", b: "standard" }, {}, applied, of)).toEqual({ b: "standard" });
+  const whole = objectOf(V2, { a: "standard", b: "standard" }, applied);
+  expect(convertedTo(of, whole, V1).metadata.annotations).toBeUndefined();
+});
+
+test("the check of an apply ignores what the object never had, and reads the status for a status", () => {
+  const fields = { ".": {}, "f:a": {}, "f:b": {} };
+  const managedFields = [{ operation: "Apply", apiVersion: V2, fieldsV1: { "f:status": fields } }];
+  const problemOf = (before: object, status: object) =>
+    applyProblemOf(
+      {
+        object: { ...objectOf(V2, {}, { managedFields }), status },
+        old: { ...objectOf(V2, {}), status: before },
+      },
+      "status",
+    );
+  expect(problemOf({ "": 1, a: 1 }, { a: 2 })).toBeUndefined();
+  expect(problemOf({ a: 1, b: 1 }, { a: 2 })).toContain("would lose status.b,");
+});
+
+test("a stand-in has placeholders for the required fields, and its CRD a field for the original", async () => {
+  const spec = z.object({ mode: z.enum(["a", "b"]), note: text });
+  const of = versioned(z.object({}), spec, empty, empty);
+  const request = { uid: "1", desiredAPIVersion: V2, objects: [objectOf(V1, {})] };
+  const { response }: Any = await conversionWebhook(of, () => {})({ request });
+  expect(response.convertedObjects[0].spec).toEqual({ mode: "a" });
+  for (const { schema } of of.crd.spec.versions)
+    expect(schema.openAPIV3Schema.properties.unconverted.type).toBe("string");
+});
+
+test("the stand-in of a deleted object converts back, even without its metadata", async () => {
+  const stored = withMetadata(unfit, { resourceVersion: "1", deletionTimestamp });
+  const [standIn] = (await review([stored], V2)).convertedObjects;
+  const pruned = withMetadata(standIn, { uid: undefined, deletionTimestamp: undefined });
+  expect((await review([pruned], V1)).convertedObjects).toMatchObject([{ spec: unfit.spec }]);
+});
+
+const storedAsV1 = sitesStoredAs("v1");
+const dropsEnv = { [KEPT]: '[{"path":["spec","env"],"value":{"a":1}}]' };
+const forged = (url: string) => ({ [KEPT]: `[{"path":["status","url"],"value":"${url}"}]` });
+const finalized = (object: Any): Any =>
+  withMetadata(object, { finalizers: ["a/b"], ownerReferences: [{}], resourceVersion: "2" });
+const plain = objectOf(V1, {});
+const labeled = withMetadata(plain, { labels: { [LABEL]: "Failed" } });
+const withStatus = (annotations: object): Any => ({
+  ...objectOf(V1, {}, { annotations }),
+  status: {},
+});
+const annotated = (annotations: object): Any => withMetadata(plain, { annotations });
+const ofV1 = { "operator.kubun.dev/v1": "[" };
+
+test.each<[string, string, Any, Any, string | undefined]>([
+  ["a new stand-in", "v2", labeled, undefined, "cannot be converted"],
+  ["the label of a stand-in", "v2", labeled, plain, "cannot be converted"],
+  ["a finalizer of a stand-in", "v2", finalized(labeled), labeled, "cannot be converted"],
+  [
+    "an edit of a deleted stand-in",
+    "v2",
+    { ...labeled, spec: { port: 1 } },
+    withMetadata(labeled, { deletionTimestamp }),
+    "cannot be converted",
+  ],
+  ["an empty label", "v2", withMetadata(plain, { labels: { [LABEL]: "" } }), plain, undefined],
+  ["a finalizer of an unfit object", "v1", finalized(unfit), unfit, undefined],
+  ["a label of an unfit object", "v1", withMetadata(unfit, { labels: { a: "b" } }), unfit, "65535"],
+  [
+    "a finalizer beside unfit kept fields",
+    "v1",
+    finalized(annotated(dropsEnv)),
+    annotated(dropsEnv),
+    undefined,
+  ],
+  [
+    "a damaged annotation of another version",
+    "v2",
+    objectOf(V2, {}, { annotations: { a: "b", ...ofV1 } }),
+    objectOf(V2, {}),
+    "is damaged",
+  ],
+  [
+    "the same in a new object",
+    "v2",
+    objectOf(V2, {}, { annotations: ofV1 }),
+    undefined,
+    "is damaged",
+  ],
+  [
+    "an edit beside such an annotation",
+    "v2",
+    objectOf(V2, { env: {} }, { annotations: ofV1 }),
+    objectOf(V2, {}, { annotations: ofV1 }),
+    undefined,
+  ],
+  [
+    "growth beyond a version that is not needed",
+    "v2",
+    withMetadata(huge, { annotations: { a: "b" } }),
+    objectOf(V2, {}),
+    undefined,
+  ],
+  ["another kept status", "v2", withStatus(forged("b")), withStatus(forged("a")), "status.url"],
+  [
+    "a kept status in place of a damaged one",
+    "v2",
+    withStatus(forged("b")),
+    withStatus({ [KEPT]: "[" }),
+    "status.url",
+  ],
+  ["a kept status where there is no status", "v2", annotated(forged("b")), plain, undefined],
+  ["a copy with a kept status", "v2", annotated(forged("b")), undefined, undefined],
+  [
+    "a kept spec beside a status",
+    "v2",
+    withStatus({ [KEPT]: '[{"path":["spec","env"],"value":{}}]' }),
+    withStatus({}),
+    undefined,
+  ],
+  [
+    "the removal of one kept status field",
+    "v2",
+    withStatus(forged("a")),
+    withStatus({ [KEPT]: '[{"path":["status","x"]},{"path":["status","url"],"value":"a"}]' }),
+    undefined,
+  ],
+])("the protection judges %s, stored as %s", (_, storage, object, old, problem) => {
+  expect(lossProblemOf(storage === "v2" ? sites : storedAsV1, { object, old })).toEqual(
+    problem && expect.stringContaining(problem),
+  );
 });

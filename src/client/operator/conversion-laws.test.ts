@@ -1,0 +1,249 @@
+import { expect, test } from "bun:test";
+import * as z from "zod";
+import { customResource } from "../custom-resource.ts";
+import { checkConversions } from "./check-conversions.ts";
+import { convertedTo } from "./conversion.ts";
+import { forgottenFieldsOf } from "./forgotten-fields.ts";
+import {
+  type Any,
+  KEPT,
+  names,
+  number,
+  objectOf,
+  same,
+  sites,
+  text,
+  unversioned,
+  V1,
+  V2,
+  versioned,
+} from "./testing/sites.ts";
+
+const ports = z.object({ ports: z.array(z.int()) });
+const note = z.object({ note: text });
+let calls = 0;
+
+test("checkConversions accepts conversions that hide fields and items", async () => {
+  const port = z.int().min(1).max(65_535);
+  await checkConversions(
+    versioned(
+      z.object({ host: z.hostname(), port }),
+      z.object({ listeners: z.array(z.object({ host: z.hostname(), port, name: text })).min(1) }),
+      (spec) => ({ listeners: [spec] }),
+      (spec) => spec.listeners[0],
+    ),
+  );
+});
+
+test.each([
+  [
+    "throws",
+    versioned(
+      note,
+      ports,
+      () => ({ ports: [] }),
+      (spec) => ({ note: spec.ports[0].toString() }),
+    ),
+    '{"ports":[]}}: cannot convert',
+  ],
+  ["gives what its schema refuses", sites, "listeners"],
+  ["forgets a field", versioned(note, note, () => ({}), same), "spec.note"],
+  [
+    "depends on the time",
+    versioned(note, note, () => ({ note: `${calls++}` }), same),
+    "twice gives two results",
+  ],
+])("checkConversions finds a conversion that %s", async (_, of, message) => {
+  await expect(checkConversions(of)).rejects.toThrow(message);
+});
+
+test("checkConversions asks for examples of a pattern that it cannot meet", async () => {
+  const spec = z.object({ id: z.string().regex(/^id-\d{4}$/) });
+  const of = versioned(spec, spec, same, same);
+  await expect(checkConversions(of)).rejects.toThrow("pass examples");
+  await checkConversions(
+    of,
+    [V1, V2].map((version) => objectOf(version, { id: "id-1234" })),
+  );
+  await expect(checkConversions(of, [objectOf(V2, { id: "x" })])).rejects.toThrow(
+    "an example of v2 is invalid",
+  );
+});
+
+const failIf = (isFailing: (spec: Any) => unknown) => (spec: Any) => {
+  if (isFailing(spec)) throw new Error("unexpected");
+  return spec;
+};
+const noteAndOwn = z.object({ note: text, own: z.boolean().optional() });
+
+/** A resource whose `up` and `down` get whole objects. */
+function withFunctions(first: Any, second: Any, up: Any, down: Any, scope?: "Cluster"): Any {
+  const common = { ...names, ...(scope && { scope }) };
+  const of = customResource({ ...common, version: "v1", spec: first });
+  return customResource({ ...common, version: "v2", spec: second, previous: { of, up, down } });
+}
+
+const changedBy =
+  (key: string) =>
+  ({ spec, metadata }: Any) => ({
+    spec: metadata.annotations?.[key] ? { note: "changed" } : spec,
+  });
+
+test.each([
+  [
+    "a down that depends on the time",
+    versioned(note, note, same, () => ({ note: `${calls++}` })),
+    /v2 object.*two results/,
+  ],
+  [
+    "an up that depends on the time",
+    versioned(note, note, () => ({ note: `${calls++}` }), same),
+    /v2 object \{"spec":\{\}\}: converting it twice/,
+  ],
+  [
+    "a round trip that changes a field",
+    withFunctions(note, noteAndOwn, changedBy(KEPT), same),
+    /reading it as v1 and writing it back changes spec\.note$/,
+  ],
+  [
+    "an edit that is not read back",
+    withFunctions(noteAndOwn, note, same, changedBy("operator.kubun.dev/v1")),
+    /after the edit \{.*"own".* as v1, spec\.note is not read back$/,
+  ],
+  [
+    "an edit that up refuses",
+    versioned(
+      z.object({ own: z.boolean() }),
+      z.object({}),
+      failIf(({ own }) => own),
+      () => ({ own: false }),
+    ),
+    /v2 object.*the edit \{"spec":\{"own":true\}.* fails: cannot convert/,
+  ],
+])("checkConversions finds %s", async (_, of, message) => {
+  await expect(checkConversions(of)).rejects.toThrow(message);
+});
+
+test("checkConversions accepts that an edit which would expose a hidden item is refused", async () => {
+  await checkConversions(
+    versioned(
+      z.object({ port: number }),
+      ports,
+      ({ port }) => ({ ports: port === undefined ? [] : [port] }),
+      (spec) => ({ port: spec.ports[0] }),
+    ),
+  );
+});
+
+test("checkConversions reports the smallest valid object that fails", async () => {
+  const of = versioned(
+    z.object({}),
+    z.object({
+      a: z.object({ note: text }).optional(),
+      id: z.enum(["x"]),
+      mode: z.enum(["m"]).default("m"),
+      ports: z.array(z.int()).optional(),
+      z: text,
+    }),
+    () => ({ id: "x" }),
+    failIf((spec) => spec.ports?.includes(7)),
+  );
+  const spec = { a: { note: "n" }, id: "x", ports: [1, 2, 7, 3], z: "z" };
+  await expect(
+    checkConversions(of, [{ ...objectOf(V2, spec), status: { url: "u" } }]),
+  ).rejects.toThrow(
+    'for the v2 object {"spec":{"id":"x","mode":"m","ports":[7]}}: cannot convert default/example',
+  );
+});
+
+test("checkConversions varies the examples, and generates objects beside them", async () => {
+  const spec = z.object({ id: z.string(), on: z.boolean() });
+  const examples = [objectOf(V2, { id: "special", on: false })];
+  const check = (isFailing: (spec: Any) => boolean) =>
+    checkConversions(
+      versioned(
+        z.object({}),
+        spec.extend({ extra: text }),
+        () => ({ id: "", on: false }),
+        failIf(isFailing),
+      ),
+      examples,
+    );
+  await expect(check(({ id, on }) => id === "special" && on)).rejects.toThrow('"special"');
+  await expect(check(({ id, on, extra }) => id !== "special" && on && extra)).rejects.toThrow(
+    '"extra"',
+  );
+});
+
+test("checkConversions tries the same, varied, valid objects in each run, and edits them", async () => {
+  const spec = z
+    .object({ port: z.int().min(1).max(9), note: text })
+    .meta({ "x-kubernetes-validations": [{ rule: "self.port != 2" }] });
+  const run = async (): Promise<Any[]> => {
+    const seen: Any[] = [];
+    const record = (object: Any): Any => seen.push(object) && object;
+    await checkConversions(withFunctions(spec, spec, record, record, "Cluster"));
+    return seen;
+  };
+  const seen = await run();
+  expect(await run()).toEqual(seen);
+  expect(new Set(seen.map((each) => each.spec.port))).toEqual(new Set([1, 3, 8, 9]));
+  expect(new Set(seen.map((each) => JSON.stringify(each.spec))).size).toBeGreaterThan(30);
+  expect(seen.filter(({ metadata }) => metadata.namespace)).toEqual([]);
+});
+
+test("an example of one version is not taken for another", async () => {
+  const id = z.string().regex(/^id-\d{4}$/);
+  const of = versioned(z.object({ id }), z.object({ id }), same, same);
+  await expect(checkConversions(of, [objectOf(V2, { id: "id-1234" })])).rejects.toThrow(
+    /cannot generate an object of v1 \(spec\.id: Required/,
+  );
+});
+
+test.each<[string, Any, Any, string]>([
+  ["no collection", undefined, [], "the first argument"],
+  [
+    "a collection without versions",
+    { ...unversioned, crd: {} },
+    [],
+    "newest version's customResource",
+  ],
+  ["a single example", sites, objectOf(V2, {}), "examples"],
+  ["an example without an apiVersion", sites, [objectOf(V2, {}), { spec: {} }], `${V2} or ${V1}`],
+])("checkConversions refuses %s", async (_, of, examples, message) => {
+  const error = await checkConversions(of, examples).catch((each) => each);
+  expect(error).toBeInstanceOf(TypeError);
+  expect(error.message).toStartWith("checkConversions: ");
+  expect(error.message).toContain(message);
+});
+
+const forgottenIn = (of: Any, spec: object): string | undefined =>
+  /^up drops (.*) of a,/.exec(
+    forgottenFieldsOf(of, convertedTo(of, objectOf(V1, spec), V2)) ?? "",
+  )?.[1];
+
+test("a field counts as forgotten if the new version has a place for it, also under another name", () => {
+  const of = versioned(
+    z.object({ note: text, legacy: text, tls: z.object({ secret: text, old: text }).optional() }),
+    z.object({ note: text, secretName: text, unrelated: text }),
+    () => ({}),
+    ({ note, secretName }) => ({ note, tls: secretName && { secret: secretName } }),
+  );
+  expect(forgottenIn(of, { note: "n", legacy: "l" })).toBe("spec.note");
+  expect(forgottenIn(of, { tls: { secret: "s", old: "o" } })).toBe("spec.tls.secret");
+  expect(forgottenIn(of, { legacy: "l", tls: {} })).toBeUndefined();
+  const annotations = { "operator.kubun.dev/v1": "[" };
+  expect(forgottenFieldsOf(of, objectOf(V2, {}, { annotations }))).toBeUndefined();
+});
+
+test("a forgotten field of a list's item is named, and a down that throws finds no renamed field", () => {
+  const items = z.array(z.object({ id: z.int(), note: text })).optional();
+  const of = versioned(
+    z.object({ items, legacy: text }),
+    z.object({ items, url: text }),
+    (spec) => ({ items: spec.items?.map(({ id }: Any) => ({ id })) }),
+    failIf(({ url }) => url),
+  );
+  expect(forgottenIn(of, { items: [{ id: 1 }, { id: 2, note: "n" }] })).toBe("spec.items.1.note");
+  expect(forgottenIn(of, { legacy: "l" })).toBeUndefined();
+});
