@@ -1,0 +1,276 @@
+// What a running operator does about versions: its checks as a new pod, its migration of the stored
+// objects, and the objects that it cannot convert.
+import { afterAll, expect, test } from "bun:test";
+import { logger, setLogWriter } from "../../platform/log.ts";
+import { freePort } from "../../testing/ports.ts";
+import { untilTrue } from "../../testing/until.ts";
+import type { Installation } from "../installation.ts";
+import { builtin, leases } from "../resources.ts";
+import { kindOfHook } from "./callers.ts";
+import { defaultFinalizer } from "./finalizer.ts";
+import { WEBHOOKS_ONLY_VARIABLE } from "./layout.ts";
+import { manifestsOf } from "./manifests.ts";
+import { operate } from "./operate.ts";
+import { RolloutCheck } from "./rollout-check.ts";
+import { migrateStorage } from "./storage-migration.ts";
+import {
+  type Any,
+  LABEL,
+  memoryClient,
+  objectOf,
+  operatorOf,
+  sites,
+  unfit,
+  unversioned,
+  V1,
+  V2,
+  withMetadata,
+} from "./testing/sites.ts";
+import { addWebhooks } from "./webhooks.ts";
+
+let log = "";
+afterAll(
+  setLogWriter((line) => {
+    log += line;
+  }),
+);
+
+const crds = builtin(kindOfHook.convert);
+const FINALIZER = "operator.kubun.dev/team";
+const installed = (isInProcess = true): Installation => ({
+  name: "team",
+  namespace: "ops",
+  isInProcess,
+  hasMountedCertificate: false,
+  webhooks: new Set(),
+});
+const labelsOf = (label: string | undefined) => ({ labels: label ? { [LABEL]: label } : {} });
+const storedAsV1 = { storedVersions: ["v1", "v2"] };
+
+interface Rollout {
+  /** The operator whose manifests are applied. By default, that of the image. */
+  manifests?: Any;
+  without?: string;
+  objects?: object[];
+}
+
+async function rolloutProblemOf(
+  image: Any,
+  { manifests = image, without, objects = [] }: Rollout,
+): Promise<unknown> {
+  const { api, client } = memoryClient();
+  const status = { ...storedAsV1, readyReplicas: 1 };
+  for (const item of manifestsOf(manifests, { name: "team", namespace: "ops", image: "a" }).items) {
+    const of: object = builtin(`${item.apiVersion}/${item.kind}` as Any);
+    const target: Any = { ...of, namespace: item.metadata.namespace };
+    if (item.kind !== without) await api.create(target, { ...item, status });
+  }
+  for (const object of objects) await api.create(sites, object);
+  const installation = installed();
+  using _ = addWebhooks(client, installation, image, (_path, answer) => answer());
+  using check = new RolloutCheck(client, installation, image, client.environment.signal);
+  await api.idle();
+  return check.problem;
+}
+
+const validate = () => {};
+const pods = builtin("v1/Pod");
+
+test.each<[string, Any, Rollout, string | undefined]>([
+  [
+    "its own manifests",
+    operatorOf(sites, { validate }),
+    { objects: [objectOf(V1, {})] },
+    undefined,
+  ],
+  ["a built-in kind", operatorOf(pods, { validate }), {}, undefined],
+  [
+    "no webhook configuration",
+    operatorOf(unversioned),
+    { without: "MutatingWebhookConfiguration" },
+    undefined,
+  ],
+  [
+    "a version that it lacks",
+    operatorOf(unversioned),
+    { manifests: operatorOf(sites) },
+    "has v2, which this image cannot convert",
+  ],
+  [
+    "a validate that it lacks",
+    operatorOf(sites),
+    { manifests: operatorOf(sites, { validate }) },
+    "calls /validate/sites.example.com/v2,",
+  ],
+  [
+    "a default that it lacks",
+    operatorOf(pods),
+    { manifests: operatorOf(pods, { default: validate }) },
+    "calls /default/pods/v1,",
+  ],
+  [
+    "no protection of its versions",
+    operatorOf(sites),
+    { without: "ValidatingWebhookConfiguration" },
+    "no configuration calls /protect/sites.example.com",
+  ],
+  ["an object that it cannot convert", operatorOf(sites), { objects: [unfit] }, "cannot convert a"],
+  [
+    "the stand-in of such an object",
+    operatorOf(sites),
+    { objects: [withMetadata(unfit, labelsOf("Failed"))] },
+    undefined,
+  ],
+])("the readiness of a new pod that finds %s", async (_, image, rollout, problem) => {
+  expect(await rolloutProblemOf(image, rollout)).toEqual(
+    problem && expect.stringContaining(problem),
+  );
+});
+
+test.each([
+  [undefined, ["a", "b", "c"], ["v2"]],
+  ["Failed", ["a", "c"], ["v1", "v2"]],
+  ["ReadOnly", ["a", "c"], ["v1", "v2"]],
+])(
+  "with the label %p on b, the migration rewrites %j, and leaves the stored versions %j",
+  async (label, names, versions) => {
+    const { api, client } = memoryClient();
+    api.resources.push(sites);
+    await api.create(crds, { ...sites.crd, status: storedAsV1 });
+    for (const name of ["a", "b", "c"])
+      await api.create(
+        { ...sites, namespace: name },
+        objectOf(V2, {}, { name, ...(name === "b" && labelsOf(label)) }),
+      );
+    const rewritten: unknown[] = [];
+    api.beforeWrite = (_, { resource, namespace }) =>
+      void (resource === "sites" && rewritten.push(namespace));
+    const end = new AbortController();
+    const done = migrateStorage(client, sites, {
+      log: logger("team"),
+      signal: end.signal,
+      isInProcess: true,
+    });
+    await untilTrue(() => rewritten.includes("c"));
+    await api.idle();
+    end.abort();
+    await done;
+    expect([rewritten, api.all(crds)[0]!.status!.storedVersions]).toEqual([names, versions]);
+  },
+);
+
+/** Runs an operator that records its calls. */
+function running(of: object, peers: ReturnType<typeof memoryClient>, parts: object = {}) {
+  const calls: string[] = [];
+  const end = new AbortController();
+  const operator = operatorOf(of, {
+    reconcile: async ({ metadata }: Any) => void calls.push(`reconcile ${metadata.name}`),
+    finalize: async ({ metadata }: Any) => void calls.push(`finalize ${metadata.name}`),
+    ...parts,
+  });
+  peers.client.installation ??= installed();
+  const done = operate(peers.client, operator, end.signal);
+  return {
+    calls,
+    async [Symbol.asyncDispose]() {
+      end.abort();
+      await done;
+    },
+  };
+}
+
+test.each([
+  ["two versions", sites, ["finalize deleted-ReadOnly", "reconcile plain"]],
+  [
+    "one version",
+    unversioned,
+    [
+      "finalize deleted-Failed",
+      "finalize deleted-ReadOnly",
+      "reconcile live-Failed",
+      "reconcile live-ReadOnly",
+      "reconcile plain",
+    ],
+  ],
+])(
+  "with %s, an object with the label of a stand-in is handled only if that is safe",
+  async (_, of, expected) => {
+    const peers = memoryClient();
+    const target = { ...sites, namespace: "default" };
+    for (const name of [
+      "deleted-Failed",
+      "deleted-ReadOnly",
+      "live-Failed",
+      "live-ReadOnly",
+      "plain",
+    ]) {
+      const metadata = { name, finalizers: [FINALIZER], ...labelsOf(name.split("-")[1]) };
+      await peers.api.create(target, objectOf(V2, {}, metadata));
+      if (name.startsWith("deleted")) await peers.api.delete({ ...target, name });
+    }
+    await using operator = running(of, peers);
+    await untilTrue(() => operator.calls.includes("reconcile plain"));
+    await peers.api.idle();
+    expect(operator.calls).toEqual(expected);
+  },
+);
+
+test("generationChangesOnly ignores a label, but not the repair of a stand-in", async () => {
+  const peers = memoryClient();
+  const target = { ...sites, namespace: "default" };
+  await peers.api.create(target, objectOf(V2, {}, labelsOf("Failed")));
+  await peers.api.create(target, objectOf(V2, {}, { name: "b" }));
+  await using operator = running(sites, peers, {
+    generationChangesOnly: true,
+    finalize: undefined,
+  });
+  await untilTrue(() => operator.calls.length > 0);
+  for (const name of ["b", "a"])
+    await peers.api.patch({ ...target, name }, "merge", {
+      metadata: { labels: { [LABEL]: null, x: "1" } },
+    });
+  await peers.api.idle();
+  expect(operator.calls).toEqual(["reconcile b", "reconcile a"]);
+});
+
+test("an operator has its Lease in the namespace of its manifests, and keeps its client's identity", async () => {
+  const peers = memoryClient();
+  peers.client.installation = installed();
+  const client = peers.client.named("team");
+  await peers.api.create({ ...sites, namespace: "shop" }, objectOf(V1, {}));
+  const seen = Promise.withResolvers<Any>();
+  const reconcile = async (_: object, tools: Any) => seen.resolve(tools.client);
+  await using _ = running(unversioned, { ...peers, client }, { reconcile });
+  expect(await seen.promise).toMatchObject({
+    name: "team",
+    fieldManager: "team",
+    namespace: "ops",
+  });
+  expect(peers.api.all(leases)).toMatchObject([{ metadata: { name: "team", namespace: "ops" } }]);
+  expect(client.inNamespace("default")).toBe(client);
+});
+
+test.each([
+  ["a pod with the variable only serves", false, "1", []],
+  ["a pod without it reconciles", false, "", ["reconcile a"]],
+  ["another copy reconciles", true, "1", ["reconcile a"]],
+])("KUBUN_OPERATOR_WEBHOOKS_ONLY: %s", async (_, isInProcess, value, calls) => {
+  const peers = memoryClient();
+  peers.client.installation = installed(isInProcess);
+  await peers.api.create({ ...pods, namespace: "default" }, { metadata: { name: "a" } });
+  log = "";
+  process.env[WEBHOOKS_ONLY_VARIABLE] = value;
+  using _variable = { [Symbol.dispose]: () => void delete process.env[WEBHOOKS_ONLY_VARIABLE] };
+  await using operator = running(pods, peers, {
+    finalize: undefined,
+    healthAddress: `127.0.0.1:${freePort()}`,
+  });
+  await untilTrue(() => operator.calls.length > 0 || log.includes("Not reconciling"));
+  await peers.api.idle();
+  expect([operator.calls, peers.api.all(leases).length]).toEqual([calls, calls.length]);
+});
+
+test("the default finalizer has the client's name, as far as that is valid", () => {
+  expect(defaultFinalizer("team/v1.2")).toBe(FINALIZER);
+  expect(defaultFinalizer("My team!")).toMatch(/^operator\.kubun\.dev\/My-team-[\da-f]+$/);
+});
