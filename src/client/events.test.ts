@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
+import { forbidden, notFound, StatusError } from "../api/status.ts";
 import { logger } from "../platform/log.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
+import { nextTurn } from "../platform/time/timers.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { untilTrue } from "../testing/until.ts";
 import { EventRecorder, SeriesRecorder } from "./events.ts";
@@ -216,12 +218,142 @@ test("stopping writes the queued Events, but gives up at the first failure", asy
   expect(tried).toBe(MIN_WRITES);
 });
 
-test("a note is cut to 1024 bytes", async () => {
+test.each([
+  ["€", 342, 341],
+  ["€", 341, 341],
+  ["x", 1025, 1024],
+])("a note of %s × %d has at most 1024 bytes", async (character, count, kept) => {
   const api = new MemoryApi();
   const r = new SeriesRecorder(api, { component: "c" });
-  r.event(pod, "Normal", "Long", "€".repeat(400));
+  r.event(pod, "Normal", "Long", character.repeat(count));
   await r.flush();
   expect((await resource(api, events, "default").list()).items).toMatchObject([
-    { note: "€".repeat(341) },
+    { note: character.repeat(kept) },
   ]);
 });
+
+/** A recorder whose writes fail with `error` for as long as that is set. */
+class Recording {
+  readonly clock = new SimulatedClock();
+  readonly api = new MemoryApi(this.clock);
+  readonly warnings: string[] = [];
+  readonly infos: string[] = [];
+  readonly recorder: EventRecorder | SeriesRecorder;
+  error: Error | undefined;
+  tries = 0;
+
+  constructor(
+    error?: Error,
+    Recorder: typeof EventRecorder | typeof SeriesRecorder = EventRecorder,
+  ) {
+    this.error = error;
+    const warn = (text: string): void => void this.warnings.push(text);
+    const log = { info: (text: string) => void this.infos.push(text), warn, error: warn };
+    this.recorder = new Recorder(this.api, { component: "c", clock: this.clock, log });
+    this.api.beforeWrite = () => {
+      this.tries++;
+      if (this.error) throw this.error;
+    };
+  }
+
+  record(count: number): void {
+    for (let i = 0; i < count; i++)
+      this.recorder.event({ ...pod, uid: `u${i}` }, "Normal", "A", "a");
+  }
+
+  /** Flushes while time passes. */
+  async flush(): Promise<void> {
+    let isFlushed = false;
+    void this.recorder.flush().then(() => {
+      isFlushed = true;
+    });
+    for (await nextTurn(); !isFlushed; await nextTurn()) this.clock.advance(10_000);
+  }
+}
+
+const refused = new Error("connection refused");
+const denied = forbidden(coreEvents, "a", "no");
+const noNamespace = notFound({ resource: "namespaces" }, "default");
+const terminating = new StatusError({
+  ...denied.status,
+  details: { causes: [{ reason: "NamespaceTerminating" }] },
+});
+
+test.each([
+  ["an unreachable server", refused, 12, 1],
+  ["a refusal", denied, 1, 1],
+  ["a missing namespace", noNamespace, 1, 0],
+  ["a terminating namespace", terminating, 1, 0],
+])(
+  "the tries and warnings for an Event that meets %s, after which the next is written",
+  async (_, error, tries, warnings) => {
+    const recording = new Recording(error);
+    recording.record(1);
+    await recording.flush();
+    expect([recording.tries, recording.warnings.length]).toEqual([tries, warnings]);
+    recording.error = undefined;
+    recording.record(1);
+    await recording.flush();
+    expect([recording.api.all(coreEvents).length, recording.warnings.length]).toEqual([
+      1,
+      warnings,
+    ]);
+    expect(recording.infos.includes("Events are written again")).toBe(warnings > 0);
+  },
+);
+
+test("a retry waits, for at most ten seconds", async () => {
+  const recording = new Recording(refused);
+  recording.record(1);
+  await nextTurn();
+  expect(recording.tries).toBe(1);
+  expect(recording.clock.nextTimerDelay).toBeLessThanOrEqual(10_000);
+});
+
+test("a missing namespace does not end the writes of a recorder that stops, and later Events are ignored", async () => {
+  const recording = new Recording(noNamespace);
+  recording.record(40);
+  await recording.recorder.stop();
+  recording.record(1);
+  await recording.flush();
+  expect(recording.tries).toBe(40);
+});
+
+test("a recorder that gives up at its stop empties its queue", async () => {
+  const recording = new Recording(denied);
+  recording.record(40);
+  await recording.recorder.stop();
+  await recording.recorder.flush();
+  expect(recording.tries).toBe(MIN_WRITES);
+});
+
+test("every flush waits for the last Event, also one that is recorded after another flush", async () => {
+  const { api, recorder } = new Recording();
+  for (const total of [20, 40]) {
+    for (let i = total - 20; i < total; i++)
+      recorder.event({ ...pod, uid: `u${total}` }, "Normal", `R${i}`, "a");
+    const counts = [1, 2].map(() => recorder.flush().then(() => api.all(coreEvents).length));
+    expect(await Promise.all(counts)).toEqual([total, total]);
+  }
+});
+
+test.each([
+  ["v1", EventRecorder],
+  ["events.k8s.io/v1", SeriesRecorder],
+] as const)(
+  "in %s, a long message or annotation fills the queue, which is reported once",
+  async (_, Recorder) => {
+    const recording = new Recording(undefined, Recorder);
+    const { recorder, api, warnings } = recording;
+    recorder.event(pod, "Normal", "A", "x".repeat(MAX_QUEUED_BYTES / 4));
+    recorder.event(pod, "Normal", "B", "b", {
+      annotations: { a: "x".repeat(MAX_QUEUED_BYTES / 2) },
+    });
+    for (let i = 0; i < 2; i++) {
+      recorder.event(pod, "Normal", `C${i}`, "c");
+      await recorder.flush();
+    }
+    expect(api.writes.map(({ object }) => (object as coreV1.Event).reason)).toEqual(["C0", "C1"]);
+    expect(warnings).toEqual(["Dropped events because the queue was full"]);
+  },
+);

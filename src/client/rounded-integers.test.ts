@@ -76,3 +76,16 @@ test("a copy of a custom resource has the original's integers, over each protoco
     expect(await stored(name)).toContain(`"numbers":[${nanoseconds}]`);
   }
 });
+
+test("in a page, the integers of a built-in kind are numbers", async () => {
+  const { ca, admin } = server;
+  const tls = { ca, cert: admin.cert, key: admin.key };
+  using client = connect({ baseUrl: server.server, fetch: (request) => fetch(request, { tls }) });
+  const revisions = client.in("apps/v1/ControllerRevision", "kube-public");
+  await revisions.create({ metadata: { name: "page" }, revision: 2 ** 60, data: {} });
+  expect(await revisions.list()).toMatchObject({
+    kind: "ControllerRevisionList",
+    metadata: { resourceVersion: expect.any(String) },
+    items: [{ revision: 2 ** 60 }],
+  });
+});

@@ -13,3 +13,12 @@ test("KUBUN_KUBERNETES_VERSION is the default version", () => {
   process.env.KUBUN_KUBERNETES_VERSION = "1.2";
   expect(() => specOf({})).toThrow("KUBUN_KUBERNETES_VERSION=1.2: Kubernetes 1.2 is not supported");
 });
+
+test("a feature gate that the scheduler does not follow is refused", () => {
+  expect(() =>
+    specOf({
+      kubernetesVersion: "1.37",
+      featureGates: { WorkloadWithJob: true, GenericWorkload: true },
+    }),
+  ).toThrow("featureGates: WorkloadWithJob=true is not supported");
+});

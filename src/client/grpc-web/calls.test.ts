@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { ReverseWriter } from "../../api/codec/wire.ts";
 import { prefix } from "../../rpc/grpc/framing.ts";
-import { GrpcWebCalls } from "./calls.ts";
+import { statusErrorOf } from "../model/requests.ts";
+import { GrpcWebCalls, statusErrorFrom } from "./calls.ts";
 import { methods } from "./messages.ts";
 
 const frame = (flags: number, data: Uint8Array): Buffer =>
@@ -10,12 +11,12 @@ const trailers = (text: string): Buffer => frame(0x80, Buffer.from(text));
 const ok = trailers("grpc-status: 0\r\n");
 const texts = ["{}", `"${"é".repeat(200)}"`, "[]"];
 
-function listFrame(): Buffer {
+function listFrame(items = texts): Buffer {
   const writer = new ReverseWriter();
   writer.varint(300);
   writer.varint(4 * 8);
   writer.stringField(2, "17");
-  for (const text of texts.toReversed()) writer.nested(1, () => writer.stringField(3, text));
+  for (const text of items.toReversed()) writer.nested(1, () => writer.stringField(3, text));
   return frame(0, writer.finish());
 }
 
@@ -62,3 +63,30 @@ test.each([
 ])("%s fails the call", async (_, frames, message) => {
   await expect(partsOf(Buffer.concat(frames), 3)).rejects.toThrow(message);
 });
+
+test.each([1000, 65_536, 1_000_000])(
+  "a long list in chunks of %d bytes is whole, and decoded in parts",
+  async (size) => {
+    const items = Array.from({ length: 300 }, (_, i) => `"${String(i).repeat(i + 100)}"`);
+    const parts = await partsOf(Buffer.concat([listFrame(items), ok]), size);
+    expect(parts.flatMap((part) => part.items ?? []).map(({ json }) => json)).toEqual(items);
+    expect(parts.filter((part) => part.items).length).toBeGreaterThan(2);
+  },
+);
+
+test("a list without any field succeeds", async () => {
+  const parts = await partsOf(Buffer.concat([frame(0, new Uint8Array()), ok]), 5);
+  expect(Object.assign({}, ...parts)).toEqual({});
+});
+
+test.each([
+  ["404 page not found", "the server could not find the requested resource"],
+  ['pods "a" not found', 'pods "a" not found'],
+])(
+  "the message %j is reported as client-go does, over gRPC-Web and REST",
+  async (message, reported) => {
+    expect(statusErrorFrom({ metadata: {}, code: 404, message }).message).toBe(reported);
+    const response = new Response(`${message}\n`, { status: 404 });
+    expect((await statusErrorOf(response)).message).toBe(reported);
+  },
+);
