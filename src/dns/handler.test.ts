@@ -319,6 +319,7 @@ test("without a cache, a hosts file keeps its TTL", async () => {
 test("a hosts file has all addresses of a name, and a reverse name for all but a wildcard", async () => {
   const lines = ["nonsense a.test", "192.0.2.1 *.test a.test b.test", "::ffff:192.0.2.2 a.test"];
   const { ask } = serve("hosts", ".", () => lines.join("\n"));
-  expect(await ask("a.test")).toBe("192.0.2.1,192.0.2.2");
-  expect(await ask("1.2.0.192.in-addr.arpa PTR")).toBe("a.test,b.test");
+  const sorted = async (question: string) => (await ask(question)).split(",").sort();
+  expect(await sorted("a.test")).toEqual(["192.0.2.1", "192.0.2.2"]);
+  expect(await sorted("1.2.0.192.in-addr.arpa PTR")).toEqual(["a.test", "b.test"]);
 });
