@@ -97,6 +97,8 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
       { cgroups: { ...good.cgroups, lacksHugetlb: true } },
       "no hugetlb controller",
     ],
+    ["programs", "missing", { programProblems: ["ip is BusyBox's"] }, "ip is BusyBox's"],
+    ["Bun image", "warning", { bunProblem: "no loader" }, "cannot start: no loader"],
     ["OCI runtime", "missing", { ociRuntime: { error: "conmon is too old" } }, "conmon is too old"],
     [
       "OCI runtime",

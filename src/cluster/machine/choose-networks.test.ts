@@ -116,6 +116,10 @@ describe("an existing cluster's networks", () => {
     );
   });
 
+  test("get no warning while the cluster's own routes cannot be told from others", () => {
+    expect(checkNetworks(own, [], routes("10.100.1.0/24"))).toEqual([]);
+  });
+
   test("are refused if its pods would be unreachable", () => {
     expect(() => check(routes("10.244.1.0/24"))).toThrow(
       "10.244.1.0/24, where this cluster's pods are, is a network that tun0 of this machine leads to",
