@@ -61,3 +61,11 @@ test("another node is let in from its machine's and its internal addresses, if i
   expect(sourcesOf(`${SIMULATED_NODE_NETWORK}.0.0.1`)).toBeUndefined();
   expect(sourcesOf("0.0.0.0/0")).toBeUndefined();
 });
+
+test("a node with the control plane's role is known as one", () => {
+  const addresses = [{ type: "InternalIP", address: "192.0.2.2" }];
+  const isControlPlane = (labels: object) =>
+    peerPart({ metadata: { labels }, status: { addresses } } as core.Node)?.isControlPlane;
+  expect(isControlPlane({ "node-role.kubernetes.io/control-plane": "" })).toBe(true);
+  expect(isControlPlane({})).toBe(false);
+});

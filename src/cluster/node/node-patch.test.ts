@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
+import { NODE_PORTS_ANNOTATION } from "../../api/rules/node-firewall.ts";
 import { type MachineNetworkStatus, nodePatch, userMetadataOf } from "./node-patch.ts";
 import { ATTACH_DETACH_ANNOTATION } from "./registration.ts";
 
@@ -47,4 +48,16 @@ test.each<[object | undefined, MachineNetworkStatus["outage"], string | undefine
     0,
   ) as core.Node | undefined;
   expect<unknown>(patch?.status?.conditions?.[0]?.status).toBe(status);
+});
+
+test.each([
+  [[], undefined],
+  [["primary", "192.0.2.0/24"], undefined],
+  [["192.0.2.0/24", "2001:db8::/64"], "192.0.2.0/24,2001:db8::/64"],
+])("a node with the node port addresses %j publishes %p", (addresses, published) => {
+  const unset = undefined;
+  const patch = nodePatch(node("a"), unset, unset, 0, unset, unset, unset, addresses) as
+    | core.Node
+    | undefined;
+  expect<unknown>(patch?.metadata.annotations?.[NODE_PORTS_ANNOTATION]).toBe(published);
 });
