@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +6,9 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { Pki } from "../credentials/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
+import { INCOMPLETE_BACKUP_FILE, RESTORED_VOLUMES_DIR } from "../model/layout.ts";
 import type { Problem } from "../model/problems.ts";
+import { incompleteBackupProblems, waitingVolumeProblems } from "./backups.ts";
 import { certificateProblems, stateProblems, usageProblems } from "./data-dir.ts";
 import { nodeProblems, ownNodeProblems } from "./nodes.ts";
 
@@ -139,4 +141,80 @@ test("a taint on every node that takes pods is an error, unless the user's pods 
   ]);
   expect(nodeProblems([tainted("repair"), tainted("a", "PreferNoSchedule")], [])).toEqual([]);
   expect(nodeProblems([tainted("node.kubernetes.io/not-ready")], [])).toEqual([]);
+});
+
+describe("room for new pods", () => {
+  const node = (name: string, spec: core.NodeSpec = {}) =>
+    ({
+      metadata: { name },
+      spec,
+      status: { allocatable: { pods: "2" }, conditions: [{ type: "Ready", status: "True" }] },
+    }) as core.Node;
+  const pod = (nodeName: string, phase = "Running", tolerated: string[] = []) =>
+    ({
+      metadata: { ownerReferences: [{ kind: "ReplicaSet" }] },
+      spec: { nodeName, tolerations: tolerated.map((key) => ({ key, operator: "Exists" })) },
+      status: { phase },
+    }) as core.Pod;
+  const cordoned = { unschedulable: true };
+  const taints = (...keys: string[]): core.NodeSpec => ({
+    taints: keys.map((key) => ({ key, effect: "NoSchedule" })),
+  });
+  const two = [pod("a"), pod("a")];
+
+  test.each<[string, core.Node[], core.Pod[], string[]]>([
+    ["no node", [], [], []],
+    ["one free place", [node("a")], [pod("a"), pod("a", "Succeeded"), pod("b")], []],
+    ["a full node", [node("a")], two, ["NodeFull", "AllNodesFull"]],
+    ["a full node beside a free one", [node("a"), node("b")], two, ["NodeFull"]],
+    ["a cordoned node", [node("a", cordoned)], [], ["AllNodesCordoned"]],
+    ["a cordoned node beside a free one", [node("a", cordoned), node("b")], [], []],
+    [
+      "a full and a cordoned node",
+      [node("a"), node("b", cordoned)],
+      two,
+      ["NodeFull", "AllNodesFull"],
+    ],
+    [
+      "a cordoned and a tainted node",
+      [node("a", cordoned), node("b", taints("x"))],
+      [],
+      ["AllNodesTainted"],
+    ],
+    [
+      "a cordoned node with a taint",
+      [node("a", { ...cordoned, ...taints("x") })],
+      [],
+      ["AllNodesCordoned"],
+    ],
+  ])("%s", (_, nodes, pods, expected) => {
+    expect(codes(nodeProblems(nodes, pods))).toEqual(expected);
+  });
+
+  test("taints are only a warning if one pod tolerates all those of one node", () => {
+    const nodes = [node("a", taints("x", "y")), node("b", taints("z"))];
+    const severityWith = (...tolerated: string[][]) =>
+      nodeProblems(
+        nodes,
+        tolerated.map((keys) => pod("", "Pending", keys)),
+      )[0]!.severity;
+    expect(severityWith()).toBe("error");
+    expect(severityWith(["x"], ["y"])).toBe("error");
+    expect(severityWith([], ["other", "x", "y"])).toBe("warning");
+    expect(severityWith(["z"])).toBe("warning");
+  });
+});
+
+test("an incomplete backup and restored volumes that wait for their node are reported", () => {
+  const dir = new DataDir(mkdtempSync(join(tmpdir(), "kubun-health-")));
+  using _cleanup = { [Symbol.dispose]: () => rmSync(dir.path, { recursive: true }) };
+  const problems = () => [...incompleteBackupProblems(dir), ...waitingVolumeProblems(dir)];
+  mkdirSync(dir.file(RESTORED_VOLUMES_DIR, ".unfinished"), { recursive: true });
+  expect(problems()).toEqual([]);
+  mkdirSync(dir.file(RESTORED_VOLUMES_DIR, "pvc-1"));
+  writeFileSync(dir.file(INCOMPLETE_BACKUP_FILE), JSON.stringify({ file: "a", missing: "pvc-2" }));
+  expect(problems()).toMatchObject([
+    { code: "BackupIncomplete", message: expect.stringContaining("pvc-2") },
+    { code: "VolumeWaiting", message: expect.stringContaining("pvc-1") },
+  ]);
 });
