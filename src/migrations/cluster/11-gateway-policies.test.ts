@@ -10,8 +10,10 @@ const gateway = {
   podSelector: { matchLabels: { "k8s-app": "kubun-gateway" } },
 };
 
-function cutOff(ingress: object[] | undefined, nodeName = "one", className = "kubun") {
-  const metadata = { namespace: "default", name: "web" };
+const metadata = { namespace: "default", name: "web" };
+
+/** @param others replace or add objects; an encrypted one is undefined */
+function cutOff(ingress: object[] | undefined, nodeName = "one", className = "kubun", others = {}) {
   const namespace = (name: string) => ({
     metadata: { name, labels: { "kubernetes.io/metadata.name": name } },
   });
@@ -39,6 +41,7 @@ function cutOff(ingress: object[] | undefined, nodeName = "one", className = "ku
       metadata: { namespace: "default", name: "own" },
       spec: { podSelector: {}, policyTypes: ["Ingress"], ingress },
     },
+    ...others,
   };
   expect(Object.keys(objects).filter((key) => !KEYS.test(key))).toEqual([]);
   return cutOffBackends(cluster, new Map(Object.entries(objects)));
@@ -74,4 +77,92 @@ test("only an earlier cluster that enforces policies can be cut off", () => {
   expect(mayBeCutOff(cluster)).toBe(true);
   expect(mayBeCutOff({ ...cluster, format: 11 })).toBe(false);
   expect(mayBeCutOff({ ...cluster, proxyMode: "userspace" })).toBe(false);
+  expect(mayBeCutOff({ ...cluster, network: { name: "none" } })).toBe(false);
+  expect(mayBeCutOff({ ...cluster, network: { name: "calico" } })).toBe(true);
+});
+
+const cutOffWith = (others: object) => cutOff(ownNamespace, "one", "kubun", others);
+
+const ingressTo = (name: string, port: object) => ({
+  "ingress/default/web": {
+    metadata,
+    spec: { rules: [{}, { http: { paths: [{ backend: { service: { name, port } } }] } }] },
+  },
+});
+const routeIn = (namespace: string, ref: object) => ({
+  "ingress/default/web": undefined,
+  [`gateway.networking.k8s.io/httproutes/${namespace}/shop`]: {
+    metadata: { namespace, name: "shop" },
+    spec: { rules: [{}, { backendRefs: [{ name: "web", port: 80, ...ref }] }] },
+  },
+});
+const service = (spec: object) => ({
+  "services/specs/default/web": { metadata, spec: { selector: { app: "web" }, ...spec } },
+});
+const ports = [
+  { name: "admin", port: 81, targetPort: "admin" },
+  { name: "web", port: 80, targetPort: 3000 },
+];
+const INGRESS = ["the Ingress default/web"];
+
+test.each<[string, object, string[]]>([
+  ["a rule's path", ingressTo("web", { number: 80 }), INGRESS],
+  ["a port's name", { ...ingressTo("web", { name: "web" }), ...service({ ports }) }, INGRESS],
+  ["a port that no pod has", { ...ingressTo("web", { number: 81 }), ...service({ ports }) }, []],
+  ["a port that the Service lacks", ingressTo("web", { number: 82 }), []],
+  ["a missing Service", ingressTo("other", { number: 80 }), []],
+  ["a Service without a selector", service({ ports, selector: undefined }), []],
+  ["a Service of other pods", service({ ports, selector: { app: "db" } }), []],
+  ["an HTTPRoute", routeIn("default", {}), ["the HTTPRoute default/shop"]],
+  ["a route across namespaces", routeIn("a", { namespace: "default" }), ["the HTTPRoute a/shop"]],
+  ["a route to a namesake", routeIn("a", {}), []],
+  [
+    "a pod that has not started",
+    {
+      "pods/default/web": {
+        metadata: { ...metadata, labels: { app: "web" } },
+        spec: { containers: [{ ports: [{ name: "http", containerPort: 3000 }] }] },
+      },
+    },
+    [],
+  ],
+])("the backends behind %s", (_, others, owners) => {
+  const found = cutOffWith(others);
+  expect(found.map(({ description }) => description.split(" to ")[0])).toEqual(owners);
+});
+
+const policy = (name: string, spec: object, namespace = "default") => ({
+  [`networkpolicies/${namespace}/${name}`]: { metadata: { namespace, name }, spec },
+});
+
+test("the patch goes into a policy that isolates the backend already", () => {
+  const [found] = cutOffWith({
+    ...policy("own", { podSelector: {}, policyTypes: ["Egress"] }),
+    ...policy("db", { podSelector: { matchLabels: { app: "db" } }, policyTypes: ["Ingress"] }),
+    ...policy("web", { podSelector: { matchLabels: { app: "web" } }, policyTypes: ["Ingress"] }),
+  });
+  expect(found!.patch).toContain("web");
+});
+
+test("a policy that stops the gateway's egress cuts it off, and no patch of the backend's helps", () => {
+  const closed = policy("closed", { podSelector: {}, policyTypes: ["Egress"] }, "kube-system");
+  expect(cutOff([{}], "one", "kubun", closed)).toEqual([
+    { description: expect.stringMatching(/egress: no rule of .*closed/), patch: undefined },
+  ]);
+});
+
+test("Calico's policies count too, and get no patch", () => {
+  const calico = {
+    "networkpolicies/default/own": undefined,
+    "crd.projectcalico.org/globalnetworkpolicies/closed": {
+      kind: "GlobalNetworkPolicy",
+      metadata: { name: "closed" },
+      spec: { selector: "app == 'web'", types: ["Ingress"] },
+    },
+  };
+  expect(cutOffWith(calico)).toEqual([
+    { description: expect.stringMatching(/ingress: no rule of .*closed/), patch: undefined },
+  ]);
+  expect(cutOffWith({ ...calico, ...policy("own", { policyTypes: ["Ingress"] }) })).toHaveLength(1);
+  expect(cutOffWith({ "networkpolicies/default/own": undefined })).toEqual([]);
 });
