@@ -16,6 +16,7 @@ const files = [
   ],
   ...[
     "overlays/usr/upper/local/db/a",
+    "overlays/usr/upper/libexec/kubernetes/kubelet-plugins/volume/exec/a",
     "overlays/etc/upper/kubernetes/a",
     "overlays/etc/upper/app/a",
   ],
@@ -30,6 +31,7 @@ test.each<[string, boolean, string[]]>([
   ["/", true, ["root/data/db/a", "root/data/other/a", "root/link"]],
   ["/", false, []],
   ["/var/log", true, []],
+  ["/usr/libexec/kubernetes/kubelet-plugins/volume/exec", true, []],
   ["/mnt/machine", true, []],
   ["/absent", true, []],
 ])(

@@ -15,7 +15,7 @@ export type HostPaths = ReadonlyMap<string, boolean>;
 /** These hold logs, or the state of the kernel and of the node's components, which a start renews. */
 const ownedByNode: readonly string[] = [
   ...["/dev", "/proc", "/run", "/sys", "/var/run", "/var/log", "/kind"],
-  ...["/etc/cni/net.d", "/etc/kubernetes", "/opt/cni/bin"],
+  ...["/etc/cni/net.d", "/etc/kubernetes", "/opt/cni/bin", "/usr/libexec/kubernetes"],
   ...["/var/lib/containerd", "/var/lib/etcd", "/var/lib/kubelet", LOCAL_PATH_ROOT],
 ];
 
