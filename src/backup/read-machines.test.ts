@@ -19,6 +19,11 @@ describe("a node's answer", () => {
     expect(() => confine(part, request, 0)).toThrow("not asked for");
   });
 
+  test("does not get a precopy for a file that has none", () => {
+    const entry = entryOf("restored-volumes/a/file", file);
+    expect(confine(entry, request, 100)).toEqual(entry);
+  });
+
   test("keeps its own links, and gets its own precopies", () => {
     const own = link("restored-volumes/a/file");
     const parts = [

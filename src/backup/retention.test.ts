@@ -289,6 +289,17 @@ describe("a prune after several backups", () => {
     });
   });
 
+  test("gives no reason for one within the count", () =>
+    expect(selectObsolete(backupOn(1, 0), [backupOn(0, 100)], 2, hasSameParts)).toEqual({
+      obsolete: [],
+      spared: new Map(),
+    }));
+
+  test("does not rely on a backup that is counted separately", () => {
+    const withImages = backupOn(1, 100, { hasImages: true });
+    expect(select(backupOn(0, 100), withImages, backupOn(2, 0)).spared).toEqual({ 0: shrunk });
+  });
+
   test("does not start the 14 days with a backup that has fewer parts", () => {
     const bare = backupOn(1, "deleted", { hasVolumes: false });
     expect(select(backupOn(0, 100), bare, backupOn(30, "deleted")).obsolete).toEqual(["1"]);

@@ -99,6 +99,12 @@ test("a Job is created suspended and without its former UID, and resumed with it
   expect(finishingPatch(manual, undefined)).toMatchObject({ spec: { suspend: true } });
 });
 
+test("a Job's pods keep their own labels", () => {
+  const template = { metadata: { labels: { of: "pod" } } };
+  const job = object("Job/j", undefined, { spec: { template } }, { labels: { of: "job" } });
+  expect(forCreation(job)).toHaveProperty("spec.template", template);
+});
+
 test("a Job keeps its record of finished pods, and a CronJob has none", () => {
   const statusOf = (kind: string, status: object, isCustom = false) =>
     statusFor(
