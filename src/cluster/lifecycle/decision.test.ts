@@ -454,11 +454,11 @@ describe("which starts a check applies to", () => {
     const spec = { rules: [{ host: "a.test" }], tls: [{ hosts: ["b.test"] }] };
     machine.objects = {
       "ingressclasses/kubun": { metadata: { name: "kubun" }, spec: { controller: CONTROLLER } },
-      "ingress/shop/web": { metadata: { name: "web" }, spec },
+      "ingress/shop/web": { metadata: { namespace: "shop", name: "web" }, spec },
       "ingress/shop/secret": "k8s:enc:",
     };
     expect((await decide(starts.restart, { isPreview: true })).warnings).toEqual([
-      expect.stringContaining("gives b.test no certificate"),
+      expect.stringMatching(/shop\/web .*b\.test/),
     ]);
     expect((await decide(starts.restart)).warnings).toEqual([]);
   });
