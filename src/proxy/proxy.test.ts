@@ -423,3 +423,15 @@ test("a resync takes a port from a Service if a machine that needs it has joined
   expect((await synced(5000)).map(([key]) => key)).toEqual(["default/web"]);
   expect(events()).toEqual(["PortInUse 1"]);
 });
+
+test("the conntrack flags are applied only by a proxy that may set sysctls", async () => {
+  const values: unknown[] = [];
+  // A machine without conntrack logs the value instead.
+  const warn = (_: string, fields?: Record<string, unknown>) => void values.push(fields?.value);
+  const log = { info() {}, warn, error() {} };
+  const options = { conntrackUdpTimeout: 7000, usesLocalhost: false, log };
+  await start(options);
+  expect(values).toEqual([]);
+  await start({ ...options, setSysctl: (_, value) => void values.push(value) });
+  expect(values).toEqual(["7"]);
+});

@@ -2,6 +2,7 @@
 // what the Service's traffic policies promise.
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
+import { GATEWAY_SERVICE_LABEL } from "../api/rules/well-known.ts";
 import { Maglev } from "../network/maglev/maglev.ts";
 import type { NftFragment } from "../network/table.ts";
 import { rounds } from "../testing/seed.ts";
@@ -165,4 +166,18 @@ test("source ranges belong to a port only with a load balancer IP, which is then
     servicePorts({ ...web, status: { loadBalancer: { ingress } } }, [], { node: "n1" }, "IPv4")[0];
   expect(portWith([])).toMatchObject({ ...spec, loadBalancerSourceRanges: [] });
   expect(portWith([{ ip: "192.0.2.1" }])).toMatchObject({ ...spec, externalIPs: [] });
+});
+
+test("a pod keeps its address at the gateway's external IP, and not at another Service's", () => {
+  const exemptsPods = (labels: Record<string, string>): boolean => {
+    const spec = { clusterIP: "10.96.0.1", externalIPs: ["192.0.2.1"], ports: [{ port: 80 }] };
+    const web = service("web", spec);
+    web.metadata.labels = labels;
+    const slices = [slice("web", [{ ip: "10.244.0.1" }], [{ port: 80 }])];
+    const ports = servicePorts(web, slices, { node: "n1" }, "IPv4");
+    const { chains } = serviceFragment(ports, { family: "IPv4", hasPodCidrs: true, maglev });
+    return [...chains!.values()].flat().some((rule) => rule.includes("saddr @pod-networks"));
+  };
+  expect(exemptsPods({ [GATEWAY_SERVICE_LABEL]: "" })).toBe(true);
+  expect(exemptsPods({})).toBe(false);
 });

@@ -69,7 +69,7 @@ function serve(ingresses: networking.Ingress[], more: Objects = {}) {
   const warnings = plan.warnings.map(
     ({ object, message }) => `${object.metadata.name}: ${message}`,
   );
-  return { ask, warnings };
+  return { ask, warnings, plan };
 }
 
 const regex = { "use-regex": "true" };
@@ -257,8 +257,13 @@ checkAll([
   ],
 ]);
 
-// Regular expressions.
+// Precedence and regular expressions.
 checkAll([
+  [
+    "the longest prefix wins after decoding, however it is spelled",
+    [own("a", ["x /%61%61"]), own("b", ["x /aa/b"])],
+    { "x/aa/b": "b", "x/aa/c": "a" },
+  ],
   [
     "use-regex applies to the other Ingresses of its host that are for ingress-nginx",
     [nginx("a", ["x /a", "y /a"]), nginx("b", ["x /b[0-9]"], regex), own("c", ["x /c"])],
@@ -340,3 +345,15 @@ test.each([
     expect(serve([i], { gateways: [gateway("gw")], httpRoutes }).ask("x/")).toBe(to);
   },
 );
+
+test.each([
+  ["login.x", false],
+  ["login.y", false],
+  ["a.login.y", true],
+  ["login.z", true],
+])("an auth-url for %s leaves the cluster only if no Ingress has that host: %p", (host, leaves) => {
+  const guarded = own("a", ["app /"], { "auth-url": `http://${host}/` });
+  const { plan } = serve([guarded, own("b", ["login.x /", "*.y /", "- /"])]);
+  const rule = plan.frontends[0]!.listeners[0]!.rules.find(({ hostname }) => hostname === "app")!;
+  expect(rule.action.access!.external!.backend !== undefined).toBe(leaves);
+});
