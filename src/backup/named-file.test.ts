@@ -186,3 +186,10 @@ describe("with credentials that cannot read", () => {
     await expect(write({ ...inDirectory(), head, write: full })).rejects.toThrow("no space");
   });
 });
+
+test("backups are ordered by when they were taken, whatever their names", async () => {
+  const location = inDirectory();
+  const names = ["f", "f.replaced-2", "f.replaced-1"];
+  for (const name of names) await backUp(location, 100, 1, name);
+  expect((await readFamily(location, "f")).map(({ name }) => name)).toEqual(names.toReversed());
+});
