@@ -423,6 +423,11 @@ test("a converted status keeps its conditions, and may lack required fields", ()
   expect(convertedTo(of, objectOf(V1, {}), V2)).toStrictEqual(objectOf(V2, {}));
 });
 
+test("an up that returns a status converts the spec too", () => {
+  const of = withFunctions(() => ({ spec: { note: "new" }, status: {} }), same);
+  expect(convertedTo(of, objectOf(V1, { note: "old" }), V2).spec).toEqual({ note: "new" });
+});
+
 test("the result gets the defaults of its version, and loses the fields that this lacks", () => {
   const of = versioned(
     z.object({}),
@@ -518,13 +523,13 @@ test("a hidden field goes with its parent if down refuses it alone", () => {
 test("an edit that up normalizes keeps the hidden fields, and is read back as it was written", () => {
   const of = versioned(
     z.object({ host: z.string() }),
-    z.object({ host: z.string(), note: text }),
-    ({ host }) => ({ host: host.toLowerCase() }),
-    same,
+    z.object({ name: z.string(), note: text }),
+    ({ host }) => ({ name: host.toLowerCase() }),
+    ({ name }) => ({ host: name }),
   );
-  const view = convertedTo(of, objectOf(V2, { host: "a", note: "n" }), V1);
+  const view = convertedTo(of, objectOf(V2, { name: "a", note: "n" }), V1);
   const stored = convertedTo(of, { ...view, spec: { host: "B" } }, V2);
-  expect(stored.spec).toEqual({ host: "b", note: "n" });
+  expect(stored.spec).toEqual({ name: "b", note: "n" });
   expect(convertedTo(of, stored, V1).spec).toEqual({ host: "B" });
 });
 

@@ -1,6 +1,7 @@
 // What a running operator does about versions: its checks as a new pod, its migration of the stored
 // objects, and the objects that it cannot convert.
 import { afterAll, expect, test } from "bun:test";
+import { forbidden, notFound } from "../../api/status.ts";
 import { logger, setLogWriter } from "../../platform/log.ts";
 import { freePort } from "../../testing/ports.ts";
 import { untilTrue } from "../../testing/until.ts";
@@ -127,13 +128,15 @@ test.each<[string, Any, Rollout, string | undefined]>([
   );
 });
 
-test.each([
-  [undefined, ["a", "b", "c"], ["v2"]],
-  ["Failed", ["a", "c"], ["v1", "v2"]],
-  ["ReadOnly", ["a", "c"], ["v1", "v2"]],
+test.each<[string, { label?: string; error?: Error }, string[], string[]]>([
+  ["can be written", {}, ["a", "b", "c"], ["v2"]],
+  ["is deleted meanwhile", { error: notFound(sites, "b") }, ["a", "b", "c"], ["v2"]],
+  ["is refused", { error: forbidden(sites, "b", "no") }, ["a", "b", "c"], ["v1", "v2"]],
+  ["cannot be converted", { label: "Failed" }, ["a", "c"], ["v1", "v2"]],
+  ["is read-only", { label: "ReadOnly" }, ["a", "c"], ["v1", "v2"]],
 ])(
-  "with the label %p on b, the migration rewrites %j, and leaves the stored versions %j",
-  async (label, names, versions) => {
+  "the migration's writes, and the stored versions after them, if b %s",
+  async (_, { label, error }, names, versions) => {
     const { api, client } = memoryClient();
     api.resources.push(sites);
     await api.create(crds, { ...sites.crd, status: storedAsV1 });
@@ -143,8 +146,10 @@ test.each([
         objectOf(V2, {}, { name, ...(name === "b" && labelsOf(label)) }),
       );
     const rewritten: unknown[] = [];
-    api.beforeWrite = (_, { resource, namespace }) =>
-      void (resource === "sites" && rewritten.push(namespace));
+    api.beforeWrite = (_, { resource, namespace }) => {
+      if (resource === "sites") rewritten.push(namespace);
+      if (error && namespace === "b") throw error;
+    };
     const end = new AbortController();
     const done = migrateStorage(client, sites, {
       log: logger("team"),
