@@ -25,6 +25,11 @@ const ascending = (names: string, cpu?: string): core.Pod[] =>
 const startedIn = (year: number, names: string): core.Pod[] =>
   podsNamed(names).map((pod) => ({ ...pod, status: { startTime: `${year}-01-01T00:00:00Z` } }));
 
+const nominatedTo = (name: string, nominatedNodeName: string): core.Pod => ({
+  ...podsNamed(name, high)[0]!,
+  status: { nominatedNodeName },
+});
+
 const avoiding = (app: string): Partial<core.PodSpec> => ({
   affinity: {
     podAntiAffinity: {
@@ -149,6 +154,8 @@ describe("a gang evicts", () => {
   ])("%s", async (_, objects, victims) => {
     await using c = await groupCluster(objects);
     expect(c.evicted()).toBe(victims);
+    const reported = (await c.events()).filter((text) => text.includes("Preempted"));
+    expect(reported).toHaveLength(victims.split(" ").length);
     await c.remove(victims);
     const pending = c.api.all(pods).filter(({ spec }) => !spec.nodeName);
     expect([pending, c.evicted()]).toEqual([[], ""]);
@@ -216,6 +223,12 @@ test.each<[string, KubeObject[], string, Partial<SchedulerOptions>]>([
   expect(c.placed()).not.toContain("web");
 });
 
+test("each pod of a whole group is counted as one victim", async () => {
+  const running = [podGroup("a", 2, whole), ...podsNamed("a1@n0 a2@n1")];
+  await using c = await groupCluster([...nodesOf(2), ...running, ...gang("z1 z2")]);
+  expect((await c.verdict("z"))?.message).toEndWith("preempting 2 victims");
+});
+
 test.each([
   ["one member of a gang", {}, "a1"],
   ["all of a group with the disruptionMode all", whole, "a1 a2"],
@@ -271,10 +284,6 @@ describe("a gang that has preempted", () => {
   });
 
   test("goes to its nominated nodes, although a better one has come", async () => {
-    const nominatedTo = (name: string, nominatedNodeName: string): core.Pod => ({
-      ...podsNamed(name, high)[0]!,
-      status: { nominatedNodeName },
-    });
     await using c = await groupCluster([
       ...nodesOf(2),
       node("large"),
@@ -299,6 +308,32 @@ describe("a gang that has preempted", () => {
     await c.add(...podsNamed("top", { priority: 10 }), ...podsNamed("web"));
     await c.remove("p");
     expect([c.nominated(), c.placed()]).toEqual(["", "top web"]);
+  });
+
+  test("lets a waiting pod have the node that it gives up", async () => {
+    await using c = await groupCluster([
+      ...nodesOf(1),
+      nominatedTo("z1", "n0"),
+      ...podsNamed("web"),
+    ]);
+    expect(c.placed()).toBe("");
+    await c.add(...gang("z2", {}, 2));
+    expect([c.nominated(), c.placed()]).toEqual(["", "web"]);
+  });
+
+  test("does not wait for a more important pod that is preempted on its node", async () => {
+    const conditions = [
+      { type: "DisruptionTarget", status: "True", reason: "PreemptionByScheduler" },
+    ];
+    await using c = await groupCluster([
+      ...nodesOf(2),
+      ...podsNamed("top@n0", high),
+      ...podsNamed("p@n1"),
+    ]);
+    await c.patch("top", { status: { conditions } });
+    await resource(c.api, pods, "default").delete("top");
+    await c.add(nominatedTo("z1", "n0"), podGroup("z", 1, high));
+    expect(c.evicted()).toBe("top p");
   });
 
   test("tries again after an eviction that was refused", async () => {
