@@ -101,8 +101,8 @@ test("an external IP cannot take the ports that other machines and nodes need", 
     [peerControlPlaneListeners(peer, "192.0.2.1:7443"), at(peer, 7443, 2379, 2380, ...metrics)],
     [peerControlPlaneListeners(peer, undefined), at(peer, 2379, 2380, ...metrics)],
     [
-      remoteListeners("10.244.0.0/16", "192.0.2.1:443"),
-      ["192.0.2.1:443", ...at("10.244.0.1", 443, 10250, ...metrics)],
+      remoteListeners("10.244.0.0/16", "192.0.2.1:7443"),
+      ["192.0.2.1:7443", ...at("10.244.0.1", 7443, 10250, ...metrics)],
     ],
   ];
   for (const [listeners, expected] of cases) {

@@ -70,13 +70,15 @@ test.each([
 
 /** The response to a request for a node's volumes, with a script in place of `kubun backup`. */
 async function volumeResponse(script: string, abortsOnOutput = false): Promise<string> {
-  using _ = spyOn(program, "selfCommand").mockReturnValue(["sh", "-c", script]);
+  using command = spyOn(program, "selfCommand").mockReturnValue(["sh", "-c", script]);
   const abort = new AbortController();
+  const node = nodeOf(0);
   let text = "";
-  for await (const chunk of kubeletOf(nodeOf(0)).handleVolumeRequest!("list", [1], abort.signal)) {
+  for await (const chunk of kubeletOf(node).handleVolumeRequest!("list", [1], abort.signal)) {
     text += Buffer.from(chunk).toString();
     if (abortsOnOutput) abort.abort();
   }
+  expect(command).toHaveBeenCalledWith("backup", `--serve=${node.host.dir}`);
   return text;
 }
 
