@@ -604,3 +604,12 @@ test("a schema is fetched once, and again only after a failure", async () => {
   expect(document.components?.schemas).toContainKey("io.k8s.api.coordination.v1.Lease");
   expect(await documentOf(kind)).toBe(document);
 });
+
+test("a text's own status is no conflict with the one that a controller writes", async () => {
+  const path = "/apis/apps/v1/namespaces/default/deployments/busy";
+  await apply(deployment("busy"));
+  const base = yamlOf(await read(path));
+  await s.call("PATCH", `${path}/status`, { status: { replicas: 2 } }, MERGE);
+  const text = `${deployment("busy")}status: {replicas: 9}`;
+  expect((await reviewEdit(kindNamed("Deployment"), base, text)).cautions).toEqual([]);
+});
