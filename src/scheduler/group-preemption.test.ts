@@ -48,6 +48,16 @@ describe("a gang evicts", () => {
       "p q",
     ],
     [
+      "a pod whose anti-affinity excludes its members",
+      [
+        ...nodesOf(2, "2"),
+        ...podsNamed("p@n0"),
+        ...podsNamed("q@n1", avoiding("z")),
+        ...gang("z1 z2"),
+      ],
+      "q",
+    ],
+    [
       "only what it lacks beside the free room",
       [...nodesOf(4), ...ascending("p@n2 q@n1"), ...gang("z1 z2 z3")],
       "p",

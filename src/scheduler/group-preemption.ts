@@ -61,7 +61,12 @@ function assignmentTest(
   };
   return ({ pods }) => {
     const nodes = new Set(pods.map(({ nodeInfo }) => nodeInfo));
-    const isLocal = !looksFurther && pods.every(({ info }) => !info.affinityTerms);
+    const hasTerms = pods.some(({ info }) => info.affinityTerms);
+    // A filter knows only the anti-affinity of the pods that were present when it was made.
+    if (hasTerms)
+      for (const each of all)
+        each.filters = algorithm.otherFilters(each.member.info, each.member.run);
+    const isLocal = !looksFurther && !hasTerms;
     const affected = isLocal ? [...nodes].flatMap((node) => byNode.get(node) ?? []) : all;
     return (
       affected.length === 0 ||
