@@ -43,11 +43,13 @@ export function jsonSize(value: unknown, limit: number): number {
       size += Math.max(2, next.length + 1);
       for (const item of next) pending.push(item);
     } else {
-      size += 2;
+      const before = pending.length;
       for (const key in next) {
         size += key.length + 4;
         pending.push((next as Record<string, unknown>)[key]);
       }
+      // The last field has no comma.
+      size += pending.length > before ? 1 : 2;
     }
   }
   return size;

@@ -26,6 +26,6 @@ test("a body over 3 MiB is refused, as over a socket", async () => {
     const data = "x".repeat(size - JSON.stringify(object).length);
     return transport.create(configMaps, { ...object, data });
   };
-  await create("a", MAX_BODY_BYTES - 10);
+  await create("a", MAX_BODY_BYTES);
   await expect(create("b", MAX_BODY_BYTES + 1)).rejects.toMatchObject({ code: 413 });
 });
