@@ -33,11 +33,11 @@ const forced = {
 const createdIn = (year: number) => ({
   metadata: { creationTimestamp: `${year}-01-01T00:00:00Z` },
 });
-const noCertificate = (host: string): string =>
-  `shop/0 no longer gives ${host} its certificate or redirects it to HTTPS`;
+const noCertificate = (host: string): string => `shop/0 no longer gives ${host} its certificate`;
 const NO_CERTIFICATE = noCertificate("b.test");
 const notFound = (ingress: number): string =>
   `shop/${ingress} responds with 404 to the other paths of a.test, as ingress-nginx does`;
+const NO_WIDER = "shop/0 keeps a.test from the rules for a wildcard or for every host";
 const ONLY_OWN = "shop/0 serves only the hosts of its rules";
 
 test.each<[string, object[], string[]]>([
@@ -96,8 +96,14 @@ test.each<[string, object[], string[]]>([
   ],
   ["nginx's other paths, which nothing served", [api, rules("b.test")], []],
   ["those that a default backend served", [api, fallback], [notFound(0)]],
-  ["those that a wildcard served", [api, rules("*.test")], [notFound(0)]],
-  ["those that a rule for every host served", [api, rules(undefined)], [notFound(0)]],
+  ["those that a wildcard served", [api, rules("*.test")], [NO_WIDER]],
+  [
+    "the same with a default backend",
+    [{ ...api, ...fallback }, rules("*.test"), fallback],
+    [NO_WIDER],
+  ],
+  ["those that it has copied", [api, rule("*.test", "/api")], []],
+  ["those that a rule for every host served", [api, rules(undefined)], [NO_WIDER]],
   ["those of kubun's class", [rule("a.test", "/api"), fallback], []],
   [
     "those of a rule without paths",

@@ -47,7 +47,7 @@ function lostCertificates(served: readonly Ingress[]): Loss[] {
       .map(
         (host): Loss => [
           ingress,
-          `no longer gives ${host} its certificate or redirects it to HTTPS: an Ingress needs both a rule and a tls entry for that host`,
+          `no longer gives ${host} its certificate: put a rule for that host and its tls entry in one Ingress`,
         ],
       ),
   );
@@ -74,19 +74,24 @@ function lostPaths(served: readonly Ingress[]): Loss[] {
     (ingress.spec?.rules ?? []).map(({ host = "", http }) => ({ ingress, host, http })),
   );
   const byHost = Map.groupBy(rules, ({ host }) => host);
+  const pathsOf = (host: string): networking.HTTPIngressPath[] =>
+    byHost.get(host)?.flatMap(({ http }) => http?.paths ?? []) ?? [];
+  const namesOf = (hosts: string[]): Set<string> =>
+    new Set(hosts.flatMap(pathsOf).map(({ path }) => path || "/"));
   const hasAnyDefault = served.some(hasDefault);
   return [...byHost].flatMap(([host, own]): Loss[] => {
     const oldest = own.find(({ ingress }) => isNginx(ingress))?.ingress;
-    const hadFallback =
-      hasAnyDefault || patternsOf(host).some((pattern) => pattern !== host && byHost.has(pattern));
-    const isComplete = own.some(
-      ({ ingress, http }) =>
-        http?.paths?.some(matchesEveryPath) ||
-        (hasDefault(ingress) && (ingress === oldest || !isNginx(ingress))),
+    if (host === "" || !oldest || pathsOf(host).some(matchesEveryPath)) return [];
+    const wider = [...namesOf(patternsOf(host)).difference(namesOf([host]))].join(", ");
+    if (wider) {
+      const change = `keeps ${host} from the rules for a wildcard or for every host: copy their paths (${wider}) to its rule`;
+      return [[oldest, change]];
+    }
+    const hasOwnDefault = own.some(
+      ({ ingress }) => hasDefault(ingress) && (ingress === oldest || !isNginx(ingress)),
     );
-    if (host === "" || !oldest || !hadFallback || isComplete) return [];
     const change = `responds with 404 to the other paths of ${host}, as ingress-nginx does: to serve them, give it a defaultBackend or the path /`;
-    return [[oldest, change]];
+    return hasAnyDefault && !hasOwnDefault ? [[oldest, change]] : [];
   });
 }
 
