@@ -562,12 +562,16 @@ test("an object that is being deleted is stored, with what its deletion waits fo
   expect(await deletionOf()).toEqual(["the finalizer a.b/c"]);
 });
 
-test("a record of the last apply that is not JSON is replaced", async () => {
-  const annotations = { [LAST_APPLIED]: "{" };
+test("a record of the last apply that is not JSON is replaced by the text alone", async () => {
+  const annotations = { [LAST_APPLIED]: "{", theirs: "a" };
   await s.call("POST", `${CORE}/configmaps`, { metadata: { name: "garbled", annotations } });
-  await apply(v1("ConfigMap", "garbled"));
+  await apply(v1("ConfigMap", "garbled, annotations: {own: a}"));
   const record = (await read(`${CORE}/configmaps/garbled`)).metadata.annotations[LAST_APPLIED];
-  expect(JSON.parse(record)).toMatchObject({ kind: "ConfigMap", metadata: { name: "garbled" } });
+  expect(JSON.parse(record)).toEqual({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name: "garbled", namespace: "default", annotations: { own: "a" } },
+  });
 });
 
 test.each([
