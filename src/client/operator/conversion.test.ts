@@ -539,7 +539,7 @@ test("a user's annotations stay, and those of the object's own version are repla
   expect(convertedTo(sites, object, V1).metadata.annotations).toEqual({ team: "blue" });
 });
 
-test.each([
+test.each<[string, object, boolean]>([
   ["has no managers", {}, false],
   [
     "is applied in the other version",

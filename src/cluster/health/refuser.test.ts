@@ -3,7 +3,9 @@ import { builtin } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { findRefuser, type Refuser } from "./refuser.ts";
 
-const kind = (name: string) => builtin(`admissionregistration.k8s.io/v1/${name}`);
+const kind = (
+  name: `ValidatingAdmissionPolicy${"" | "Binding"}` | "MutatingWebhookConfiguration",
+) => builtin(`admissionregistration.k8s.io/v1/${name}`);
 const metadata = { name: "guard" };
 const rule = (expression: string, message?: string) => ({ expression, message });
 const team = { matchLabels: { team: "a" } };

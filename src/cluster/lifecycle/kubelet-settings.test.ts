@@ -25,7 +25,7 @@ test.each<[string[], { isRoot?: boolean; isolateNodes?: boolean }, RegExp]>([
   spyOn(writable, "whyUnwritable").mockReturnValue("it is read-only");
   spyOn(cgroup, "canLimit").mockReturnValue(true);
   const info = { info: { swap: 2 ** 30 }, hugePages: {} };
-  spyOn(machine, "readMachineInfo").mockReturnValue(info as machine.Machine);
+  spyOn(machine, "readMachineInfo").mockReturnValue(info as unknown as machine.Machine);
   const checked = checkKubeletArguments([{ kubeletArgs }], { isolateNodes });
   expect((await checked.catch(({ message }: Error) => message)) ?? "").toMatch(refusal);
 });
