@@ -173,7 +173,10 @@ beforeEach(() => {
     const objects = Object.entries(machine.objects).map(([key, value]) => ({
       key: Buffer.from(`/registry/${key}`),
       value: Buffer.from(typeof value === "string" ? value : JSON.stringify(value)),
-      ...{ createRevision: 1, modRevision: 1, version: 1, isLeased: false },
+      createRevision: 1,
+      modRevision: 1,
+      version: 1,
+      isLeased: false,
     }));
     yield { type: "objects", revision: 1, objects };
   });
@@ -186,7 +189,10 @@ afterEach(() => {
 const defaults = resolveSpec(undefined, {}, { path: root, state: "stopped", nodeName: "one" });
 const { podCidr, serviceCidr, clusterDomain, kubernetesVersion } = defaults;
 const settings: ClusterSettings = {
-  ...{ podCidr, serviceCidr, clusterDomain, kubernetesVersion },
+  podCidr,
+  serviceCidr,
+  clusterDomain,
+  kubernetesVersion,
   clusterId: "0123abcd",
   firstNode: "one",
 };

@@ -2,20 +2,19 @@ import { expect, test } from "bun:test";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { coreEvents, resource, services } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { ControllerManager } from "../mod.ts";
 
 test("a loadBalancerIP that is ignored is reported once, each time that it is set", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
-  const manager = new ControllerManager({
+  await using manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     clock,
     controllers: ["service"],
     loadBalancerCidr: "192.0.2.0/24",
   });
-  await using _ = { [Symbol.asyncDispose]: () => manager.stop() };
   await manager.start();
   const all = resource(api, services, "default");
   await all.create({ metadata: { name: "web" }, spec: { type: "LoadBalancer" } });
