@@ -10,17 +10,4 @@ export interface Change {
   after: string;
 }
 
-export const changes: readonly Change[] = [
-  {
-    file: "docs/check.md",
-    step: "kubun check tries 1.36 to 1.38",
-    before: "Kubernetes 1.35, 1.36, 1.37;",
-    after: "Kubernetes 1.36, 1.37, 1.38;",
-  },
-  {
-    file: "docs/check.md",
-    step: "latest is 1.38",
-    before: "Kubernetes 1.37;",
-    after: "Kubernetes 1.38;",
-  },
-];
+export const changes: readonly Change[] = [];

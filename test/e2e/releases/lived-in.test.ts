@@ -8,6 +8,9 @@ import { PREVIOUS_RELEASE } from "../support/release.ts";
 import { testLivedIn } from "./support/lived-in.ts";
 
 await testLivedIn(PREVIOUS_RELEASE, "up");
+// 0.10.0
+await testLivedIn("4705edf15", "up");
+await testLivedIn("4705edf15", "kind");
 // 0.9.0
 await testLivedIn("161a5c696", "up");
 await testLivedIn("161a5c696", "kind");

@@ -39,6 +39,7 @@ export const releases = [
   "5d0f0b328", // 0.8.0
   "161a5c696", // 0.9.0
   "4705edf15", // 0.10.0
+  "a6657b9ce", // 0.11.0
 ] as const;
 
 /** The release whose manual must work. */
@@ -150,4 +151,5 @@ export async function releaseExecutable(commit: string): Promise<string> {
 export const usedReleases: Readonly<Record<string, string>> = {
   "0.9.0": "161a5c696",
   "0.10.0": "4705edf15",
+  "0.11.0": "a6657b9ce",
 };
