@@ -1,4 +1,5 @@
 // Decodes a response's Content-Encoding.
+import { byZstdFrame } from "../zstd-frames.ts";
 
 const decoders = {
   gzip: "createGunzip",
@@ -11,8 +12,7 @@ export type Encoding = keyof typeof decoders;
 const CHUNK_BYTES = 256 * 1024;
 
 /**
- * Deno's DecompressionStream knows no zstd, and refuses gzip with several members. That of Node.js
- * 20 throws an uncaught error if data arrives after its reader has canceled.
+ * Deno's DecompressionStream knows no zstd, and refuses gzip with several members.
  */
 function throughZlib(encoded: ReadableStream, encoding: Encoding): ReadableStream<Uint8Array> {
   const decoder = process
@@ -20,9 +20,12 @@ function throughZlib(encoded: ReadableStream, encoding: Encoding): ReadableStrea
     [decoders[encoding]]({ chunkSize: CHUNK_BYTES });
   const output = decoder[Symbol.asyncIterator]();
   const input = encoded.getReader();
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (let next = await input.read(); !next.done; next = await input.read()) yield next.value;
+  }
   const feed = async (): Promise<void> => {
-    for (let next = await input.read(); !next.done; next = await input.read())
-      await new Promise((written) => decoder.write(next.value, written));
+    for await (const chunk of encoding === "zstd" ? byZstdFrame(chunks()) : chunks())
+      await new Promise((written) => decoder.write(chunk, written));
     decoder.end();
   };
   feed().catch((error: Error) => decoder.destroy(error));

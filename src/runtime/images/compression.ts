@@ -3,6 +3,7 @@ import type { Hash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { Readable, type Transform } from "node:stream";
 import { constants, createGunzip, createZstdDecompress } from "node:zlib";
+import { byZstdFrame } from "../../platform/zstd-frames.ts";
 
 /** The decompressor's chunk size, in bytes. */
 const CHUNK = 256 << 10;
@@ -89,7 +90,8 @@ export async function decompressed(source: AsyncIterable<Buffer>): Promise<Async
     }
   }
   if (decompressor === undefined) return whole();
-  const input = Readable.from(whole(), { objectMode: false });
+  const chunks = compression?.name === "zstd" ? byZstdFrame(whole()) : whole();
+  const input = Readable.from(chunks, { highWaterMark: 1 });
   input.on("error", (error) => decompressor.destroy(error));
   decompressor.on("close", () => input.destroy());
   return input.pipe(decompressor);

@@ -8,7 +8,7 @@ import { condaDirectory } from "./conda-forge.ts";
 import { cached, must, peerCache } from "./peer-cache.ts";
 
 export const root = resolve(import.meta.dirname, "../../..");
-const DENO = "2.9.10";
+const DENO = "2.9.11";
 const PYTHON_CLIENT = "37.0.3";
 const PYJWT = "2.16.0";
 const WORKERD = "1.20270101.1";
