@@ -215,7 +215,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("an image, or a part of it, is mounted as a read-only, noexec volume", async () => {
+  test("an image, or a part of it, is mounted as a read-only volume whose programs run", async () => {
     const pod = await runPod(host);
     const image = { image: BUSYBOX };
     const mounts = [
@@ -225,14 +225,14 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const id = await startContainer(
       host,
       pod,
-      "ls /part/sh; touch /whole/x; /part/sh -c true; echo $?",
+      "ls /part/sh; touch /whole/x; /part/sh -c 'echo started'",
       { mounts } as never,
     );
     await waitForExit(host, id);
     const log = await logOf(host, id);
     expect(log).toContain("/part/sh\n");
     expect(log).toContain("Read-only file system");
-    expect(log).toContain("126");
+    expect(log).toContain("started");
     const missing = { mounts: [{ containerPath: "/part", image, imageSubPath: "none" }] } as never;
     expect((await refused(startContainer(host, pod, "true", missing))).message).toContain(
       '"none" is not in',

@@ -84,3 +84,7 @@ describe.skipIf(lacks(["AppArmor in the kernel", enabled]))("a machine with AppA
     );
   });
 });
+
+test("the default profile denies AF_ALG and AF_VSOCK sockets", () => {
+  expect(defaultProfile("kubun-1")).toContain("deny network alg,\n  deny network vsock,\n");
+});

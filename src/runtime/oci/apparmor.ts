@@ -38,6 +38,10 @@ export function defaultProfile(name: string, daemon = "unconfined", abi?: string
       (path) => `${path} rwklx`,
     ),
     "mount",
+    // The kernel's cryptography and a virtual machine's host. Pods have no seccomp profile by
+    // default, so only this keeps them from these sockets.
+    "network alg",
+    "network vsock",
   ];
   const senders = [...new Set(["unconfined", "runc", "crun", daemon])];
   // With no_new_privs the profile is stacked on that of the OCI runtime, and a stack's label lists

@@ -53,7 +53,7 @@ export function capabilitySets(
   const requested = new Set(request.privileged || add.includes("CAP_ALL") ? names : defaults);
   if (drop.includes("CAP_ALL") && !request.privileged) requested.clear();
   for (const name of add) requested.add(name);
-  if (!request.privileged) for (const name of drop) if (!add.includes(name)) requested.delete(name);
+  if (!request.privileged) for (const name of drop) requested.delete(name);
   const set = names.filter((name) => requested.has(name) && available.has(name));
   const ambient = request.ambient.map(canonicalName).filter((name) => set.includes(name));
   return {

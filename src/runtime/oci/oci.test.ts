@@ -63,6 +63,8 @@ describe("the command line", () => {
     [["x"], [], ["e"], ["c"], ["x"]],
     [["x"], ["a"], ["e"], ["c"], ["x", "a"]],
     [[], [], undefined, ["c"], ["c"]],
+    [[], [], [""], ["c"], ["c"]],
+    [[], ["a"], [""], ["c"], ["a"]],
   ])(
     "command %j, args %j, entrypoint %j, cmd %j give %j",
     (command, args, entrypoint, cmd, expected) => {
@@ -86,7 +88,7 @@ test("the container's environment overrides the image's, and both override the d
       image(["e"], [], ["A=image", "PATH=/x", "broken"]),
       "h",
     ),
-  ).toEqual(["PATH=/x", "HOSTNAME=h", "TERM=xterm", "A=own=1", "B="]);
+  ).toEqual(["PATH=/x", "TERM=xterm", "HOSTNAME=h", "A=own=1", "B="]);
 });
 
 describe("the configuration", () => {
@@ -101,6 +103,14 @@ describe("the configuration", () => {
       expect(found.filter((d) => d === path).length).toBe(1);
     expect(found.indexOf("/a")).toBeLessThan(found.indexOf("/a/b/c"));
     expect(found).toContain("/etc/resolv.conf");
+  });
+
+  test("programs can run from an image volume, and from the host's /dev/shm", () => {
+    const mounts = [{ containerPath: "/i", hostPath: "/h", readonly: true, image: { image: "i" } }];
+    const all = containerSpec(input({ mounts })).mounts;
+    const options = (path: string) => all.find((m) => m.destination === path)?.options;
+    expect(options("/i")).toEqual(["rbind", "rprivate", "ro"]);
+    expect(options("/dev/shm")).toEqual(["rbind", "rprivate", "rw"]);
   });
 
   test("propagation and access become mount options", () => {
@@ -287,6 +297,7 @@ describe("capabilities", () => {
     [{ ...none, drop: ["ALL"] }, []],
     [{ ...none, drop: ["ALL"], add: ["cap_kill"] }, ["CAP_KILL"]],
     [{ ...none, add: ["ALL"], drop: ["KILL"] }, ["CAP_CHOWN", "CAP_NET_ADMIN", "CAP_SYS_ADMIN"]],
+    [{ ...none, add: ["KILL", "NET_ADMIN"], drop: ["KILL", "NET_ADMIN"] }, ["CAP_CHOWN"]],
     [{ ...none, privileged: true }, ["CAP_CHOWN", "CAP_KILL", "CAP_NET_ADMIN", "CAP_SYS_ADMIN"]],
     [{ ...none, add: ["SYS_TIME"] }, ["CAP_CHOWN", "CAP_KILL"]],
   ])("%j gives %j", (request, expected) => {
@@ -327,7 +338,7 @@ describe("users", () => {
     ],
     [
       { ...ask, uid: 5, supplementalGroups: [3] },
-      { uid: 5, gid: 6, groups: [6, 7, 3] },
+      { uid: 5, gid: 6, groups: [3, 6, 7] },
     ],
     [
       { ...ask, username: "app" },
@@ -451,7 +462,7 @@ test("a runtime's error message is found in its log", () => {
   expect(lastMessage("")).toBe("");
 });
 
-test("the default seccomp profile allows every socket family but AF_ALG and AF_VSOCK", () => {
+test("the default seccomp profile allows the known socket families but AF_ALG and AF_VSOCK", () => {
   const rules = defaultProfile([]).syscalls.filter(({ names }) => names.includes("socket"));
   const holds = (family: number, { op, value }: { op: string; value: number }) =>
     ({ SCMP_CMP_LT: family < value, SCMP_CMP_EQ: family === value, SCMP_CMP_GT: family > value })[
@@ -462,7 +473,7 @@ test("the default seccomp profile allows every socket family but AF_ALG and AF_V
     families.filter(
       (family) => !rules.some(({ args = [] }) => args.every((arg) => holds(family, arg))),
     ),
-  ).toEqual([38, 40]);
+  ).toEqual([38, 40, 46, 47, 48, 49]);
 });
 
 test("crun is told that its log is a file, whose path may have a colon", () => {

@@ -62,13 +62,12 @@ const ENOSYS = 38;
 const personalities = [0x0, 0x0008, 0x20000, 0x20008, 0xffffffff];
 
 /**
- * Allows all socket families except AF_ALG (38) and AF_VSOCK (40). A rule can compare an argument
- * only once, hence three rules.
+ * Allows the socket families up to AF_MCTP (45), except AF_ALG (38) and AF_VSOCK (40). A rule can
+ * compare an argument only once, so it cannot state a range with two ends.
  */
 const socketFamilies = [
   ["SCMP_CMP_LT", 38],
-  ["SCMP_CMP_EQ", 39],
-  ["SCMP_CMP_GT", 40],
+  ...[39, 41, 42, 43, 44, 45].map((family) => ["SCMP_CMP_EQ", family] as const),
 ] as const;
 
 const architectures: Readonly<Record<string, string[]>> = {

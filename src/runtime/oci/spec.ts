@@ -65,8 +65,10 @@ export function commandLine(config: ContainerConfig, image: ImageConfig): string
   const { Entrypoint, Cmd } = image.config ?? {};
   if (config.command.length > 0) return [...config.command, ...config.args];
   const args = config.args.length > 0 ? config.args : (Cmd ?? []);
-  const line = [...(Entrypoint ?? []), ...args];
-  if (line.length === 0 || line[0] === "") throw new Error("no command specified");
+  // `ENTRYPOINT [""]` is how a Dockerfile removes the entrypoint of its base image.
+  const isRemoved = Entrypoint?.length === 1 && Entrypoint[0] === "";
+  const line = isRemoved ? [...args] : [...(Entrypoint ?? []), ...args];
+  if (line.length === 0) throw new Error("no command specified");
   return line;
 }
 
@@ -81,8 +83,8 @@ export function environment(
   const env = new Map<string, string>();
   const put = (pair: string) => env.set(pair.slice(0, pair.indexOf("=")), pair);
   put(DEFAULT_PATH);
-  put(`HOSTNAME=${hostname}`);
   if (config.tty) put("TERM=xterm");
+  put(`HOSTNAME=${hostname}`);
   for (const pair of image.config?.Env ?? []) if (pair.includes("=")) put(pair);
   for (const { key, value } of config.envs) env.set(key, `${key}=${utf8.decode(value)}`);
   return [...env.values()];
@@ -150,7 +152,7 @@ function sandboxMounts({ config, sandbox }: SpecInput): OciMount[] {
       destination: "/dev/shm",
       type: "bind",
       source: sandbox.shm ?? "/dev/shm",
-      options: ["rbind", "rw", "nosuid", "noexec", "nodev"],
+      options: ["rbind", "rprivate", "rw"],
     },
     ...Object.entries(files).map(([destination, source]) => ({
       destination,
@@ -170,7 +172,6 @@ function mounts(input: SpecInput, privileged: boolean): OciMount[] {
       "rbind",
       propagation[m.propagation] ?? "rprivate",
       m.recursiveReadOnly ? "rro" : m.readonly ? "ro" : "rw",
-      ...(m.image?.image ? ["noexec"] : []),
     ],
   }));
   const requestedPaths = new Set(requested.map((m) => cleaned(m.destination)));

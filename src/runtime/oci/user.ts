@@ -78,6 +78,7 @@ export function resolveUser(
     request.mergeGroups && found !== undefined
       ? table.filter((g) => g.members.includes(found.name)).map((g) => g.gid)
       : [];
+  const all = new Set([gid, ...merged, ...request.supplementalGroups]);
   // The groups are in containerd's order, because the pod's status shows them.
-  return { uid, gid, groups: [...new Set([gid, ...merged, ...request.supplementalGroups])] };
+  return { uid, gid, groups: [...all].sort((a, b) => a - b) };
 }
