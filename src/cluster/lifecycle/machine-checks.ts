@@ -70,7 +70,10 @@ export async function checkRootless(start: Start, { rows }: Findings): Promise<v
       refuses(row) ? { ...row, ...missing(`${row.message}. ${WITHOUT_LIMITS}`) } : row,
   );
   rows.push({ name: "root", ...ok("this user can run a node without root") }, ...judged);
-  if (!canStart(judged)) throw cannotRunPods(judged);
+  if (canStart(judged)) return;
+  const refusal = cannotRunPods(judged);
+  if (isSudoUseless()) throw refusal;
+  throw needsRoot(`${refusal.message}\nA cluster that root runs needs none of this`);
 }
 
 /** For isolated nodes that root runs. */
