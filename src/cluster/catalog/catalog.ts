@@ -110,9 +110,14 @@ function fromRunDirectories(): KnownCluster[] {
   });
 }
 
-/** A cluster of separate components whose directory was deleted. No index has it. */
-export const orphanOfComponents = (path: string): KnownCluster | undefined =>
-  fromRunDirectories().find((found) => found.path === path && found.cluster?.hasSeparateComponents);
+/**
+ * The clusters that have lost this data directory. That includes those that no index has: their
+ * components were started one by one, or their KUBUN_HOME was deleted too.
+ */
+export const orphansAt = (path: string): KnownCluster[] =>
+  [...knownClusters(), ...fromRunDirectories()].filter(
+    (found) => found.path === path && found.state === "orphaned",
+  );
 
 /** Lists the clusters of this machine. If KUBUN_HOME is set, lists only those of that directory. */
 export function knownClusters(): KnownCluster[] {

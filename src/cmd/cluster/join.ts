@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isRemoval } from "../../api/options/list-edit.ts";
 import { checkNotMissing } from "../../cluster/catalog/missing.ts";
+import { checkNoOrphan } from "../../cluster/catalog/orphan.ts";
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
 import type { JoinNodeOptions } from "../../cluster/join/enroll.ts";
@@ -149,6 +150,7 @@ export default command({
     delete process.env.KUBUN_TOKEN;
     const token = text === undefined ? undefined : parseToken(text);
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
+    checkNoOrphan(dir.path);
     if (values["dry-run"]) {
       checkNotMissing(dir.path);
       const decision = await previewFlags(

@@ -7,13 +7,14 @@ import {
   INSTALLED_CLUSTER,
   type KnownCluster,
   knownClusters,
-  orphanOfComponents,
+  orphansAt,
 } from "../../cluster/catalog/catalog.ts";
 import {
   checkNotMissing,
   forgetReplaced,
   missingDirMessage,
 } from "../../cluster/catalog/missing.ts";
+import { checkNoOrphan, orphanMessage } from "../../cluster/catalog/orphan.ts";
 import {
   findByContext,
   findByContextName,
@@ -36,12 +37,7 @@ import {
   localDirOfKubeconfig,
 } from "../../cluster/model/local-cluster.ts";
 import { isRealRoot } from "../../cluster/model/owner.ts";
-import {
-  remedy,
-  setTargetCluster,
-  startRemedy,
-  storedCluster,
-} from "../../cluster/model/remedy.ts";
+import { setTargetCluster, startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
 import { type IndexEntry, namedClusterDir } from "../../cluster/model/state-dir.ts";
 import { isUsersCluster } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
@@ -123,11 +119,8 @@ const locatedAt = ({ path, state, cluster, missing }: KnownCluster): LocatedClus
 function atPath(path: string): LocatedCluster {
   const dir = new DataDir(path);
   if (existsSync(dir.file("cluster.json"))) return { dir };
-  const known = knownClusters().filter((c) => c.path === dir.path);
   const lost =
-    known.find((c) => c.state === "orphaned") ??
-    known.find((c) => c.missing) ??
-    (basename(dir.path) === LOCAL_DIR ? orphanOfComponents(dir.path) : undefined);
+    orphansAt(dir.path)[0] ?? knownClusters().find((c) => c.path === dir.path && c.missing);
   return lost ? locatedAt(lost) : { dir };
 }
 
@@ -193,7 +186,7 @@ export interface LocateOptions {
   /** The command stops the cluster, so fewer clusters are inferred: see `inferClusterToStop`. */
   stops?: boolean;
   /**
-   * The command deletes the cluster, so context names are not resolved: a script that passes
+   * The command deletes the cluster, so a context's name is refused: a script that passes
    * "kubun-dev" must not delete "dev".
    */
   deletes?: boolean;
@@ -288,10 +281,13 @@ export async function locateCluster(
   }
   if (path !== undefined || chosen.orphan || chosen.missing || chosen.dir.read())
     return checkManaged(chosen, allowsLocal);
-  const contextCluster = deletes ? undefined : findByContextName(knownClusters(), name!);
-  return contextCluster
-    ? recordAsTarget(locatedAt(contextCluster), name !== selector.name)
-    : chosen;
+  const owner = findByContextName(knownClusters(), name!);
+  if (!owner) return chosen;
+  if (deletes)
+    throw new UsageError(
+      `${name} is a context, not a cluster's name, so nothing was deleted; to delete ${clusterTitle(owner)}, use ${flagFor(owner)}`,
+    );
+  return recordAsTarget(locatedAt(owner), name !== selector.name);
 }
 
 /** For a stopped cluster that the user has not named: says which running one they may have meant. */
@@ -312,16 +308,15 @@ export function missingClusterMessage(
   deletes = false,
 ): string {
   if (missing) return missingDirMessage(missing);
+  if (orphan) return orphanMessage(dir.path, orphan);
   const absent = name ? `no cluster named ${name}` : `no cluster in ${dir.path}`;
-  if (!orphan && isLocalDirectory() && dir.path !== realPath(LOCAL_DIR))
+  if (isLocalDirectory() && dir.path !== realPath(LOCAL_DIR))
     return `${absent}: this directory has a local cluster, which --data-dir ${LOCAL_DIR} selects`;
   // The cluster may have been deleted, with the record of its name, while this command waited.
   const { path } = dir;
   const isNamed = isSamePath(path, namedClusterDir(basename(path)));
   const subject = { path, name: name ?? (isNamed ? basename(path) : undefined) };
-  if (!orphan) return noClusterMessage(absent, knownClusters(), deletes, subject);
-  const down = remedy("down");
-  return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
+  return noClusterMessage(absent, knownClusters(), deletes, subject);
 }
 
 /**
@@ -379,8 +374,8 @@ export async function lockClusterToStart(selector: ClusterSelector): Promise<Loc
 }
 
 function checkMayStart(located: LocatedCluster): LocatedCluster {
-  if (isRunning(located.orphan)) throw new UsageError(missingClusterMessage(located));
   const { dir, name } = located;
+  checkNoOrphan(dir.path);
   checkNotMissing(dir.path);
   if (dir.read()?.worker)
     throw new UsageError(
@@ -390,7 +385,8 @@ function checkMayStart(located: LocatedCluster): LocatedCluster {
     throw new UsageError(
       `the cluster ${name} was created without root: start it without sudo (${startRemedy()}), or choose another --name`,
     );
-  return located;
+  // Nothing is left of the orphan, so hints must name the new cluster.
+  return located.orphan ? recordAsTarget({ dir, name }, false) : located;
 }
 
 /**

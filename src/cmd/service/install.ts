@@ -6,6 +6,7 @@ import { join, relative, resolve } from "node:path";
 import { closestMatch } from "../../api/options/nearest.ts";
 import { knownClusters } from "../../cluster/catalog/catalog.ts";
 import { checkNotMissing } from "../../cluster/catalog/missing.ts";
+import { checkNoOrphan } from "../../cluster/catalog/orphan.ts";
 import { WORKER_TOKEN_MESSAGE } from "../../cluster/control-plane/machines/bundle.ts";
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
 import { installPackages, packagesByCommand } from "../../cluster/doctor/packages.ts";
@@ -223,6 +224,7 @@ export async function planUnit(
   const flags = await parseSettings(root, service, settings);
   const dataDir = dataDirOf(name, flags);
   const dir = new DataDir(underRoot(root, dataDir));
+  if (shouldStart) checkNoOrphan(dir.path);
   if (shouldStart) await lock?.take(dir);
   if (shouldStart) checkNotMissing(dir.path);
   if (shouldStart && settings) await checkSameDirectory(name, dir);

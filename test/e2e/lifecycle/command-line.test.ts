@@ -65,9 +65,10 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
       "kube-public/web: ",
     );
     // A script may use "kubun-dev" as the name of a cluster of its own.
-    expect(await host.sh("kubun down --name kubun-dev --purge")).toStartWith(
-      "no cluster named kubun-dev: 'kubun list' shows",
-    );
+    expect(await host.run(["kubun", "down", "--name=kubun-dev", "--purge"])).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/kubun-dev is a context.*nothing was deleted.*use --name dev/),
+    });
   });
 
   check("bash completes clusters, images, nodes and kubectl's arguments", async () => {
