@@ -36,6 +36,7 @@ import { missingImageProblems, missingVolumeProblems } from "./health/restored.t
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import type { Distribution } from "./model/distribution.ts";
+import { endpointsOf } from "./model/endpoints.ts";
 import { nodeHomes } from "./model/node-layout.ts";
 import { isError, type Problem, problem } from "./model/problems.ts";
 import { serviceProblems } from "./model/service-start.ts";
@@ -158,6 +159,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
     id: s.cluster.id,
     ready: components.every((c) => c.healthy) && (nodes?.every((n) => n.ready) ?? false),
     server: s.server,
+    ...endpointsOf(s.dir.path, s.cluster),
     components,
     nodes: nodes ?? [],
     members: machines?.members,

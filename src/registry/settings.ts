@@ -4,6 +4,9 @@ import { bool, integer, list } from "../api/options/option.ts";
 /** In `registryUsers`, this stands for whoever reaches the port. */
 export const EVERYONE = "*";
 
+/** The first port that a new registry tries. */
+export const FIRST_REGISTRY_PORT = 5000;
+
 /** What a client of another user is told. */
 export const OTHER_USER_MESSAGE =
   "this registry serves only root and the cluster's owner: add other users with the cluster's flag --registry-user";

@@ -7,7 +7,7 @@ import { PortClaims } from "../../network/guard/port-claims.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { rawErrorResponse } from "../../registry/raw-error.ts";
-import { EVERYONE, OTHER_USER_MESSAGE } from "../../registry/settings.ts";
+import { EVERYONE, FIRST_REGISTRY_PORT, OTHER_USER_MESSAGE } from "../../registry/settings.ts";
 import { fetchSettings } from "../credentials/tokens/published.ts";
 import type { RegistryProgramSettings } from "../images/registry-program.ts";
 import { ImageSync } from "../images/sync.ts";
@@ -23,8 +23,6 @@ import { addonRunDir } from "../processes/addon-files.ts";
 import { AddonProcess } from "../processes/addon-process.ts";
 import { type ControlPlaneContext, placementOf } from "./addon.ts";
 import { publishRegistryHosting } from "./registry-hosting.ts";
-
-const FIRST_PORT = 5000;
 
 /**
  * Whether this machine created the cluster. Defaults to true if the published settings can't be
@@ -72,7 +70,7 @@ async function portOf({ dir, cluster, hostPorts }: ControlPlaneContext): Promise
     ...listeners().map(({ port }) => port),
     ...(readSourceUse(dir.path)?.ownPorts ?? []),
   ]);
-  let port = fixedPort || FIRST_PORT;
+  let port = fixedPort || FIRST_REGISTRY_PORT;
   const tryPublish = async () => !hostPorts || (await publish(hostPorts, cluster, port));
   while (!fixedPort && (portsInUse.has(port) || !(await tryPublish()))) port++;
   if (!(await tryPublish()))

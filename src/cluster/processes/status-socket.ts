@@ -1,5 +1,6 @@
 // The status socket, on which `status` and `down` reach a running `up`, and `up` its child
 // processes. It serves HTTP in the run directory.
+
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -13,6 +14,7 @@ import { directFetch } from "../../platform/http/direct-fetch.ts";
 import { proportionalSetSize } from "../../platform/runtime/memory.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { VERSION } from "../../platform/version.ts";
+import type { Endpoints } from "../model/endpoints.ts";
 import { isError, type Problem, problem } from "../model/problems.ts";
 
 export type { ComponentStatus };
@@ -43,7 +45,7 @@ export interface MemberStatus {
   message: string;
 }
 
-export interface ClusterStatus {
+export interface ClusterStatus extends Endpoints {
   id: string;
   ready: boolean;
   /** Set until `up` has finished; the components are then the steps of the start. */

@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { runKeeper } from "../../cluster/lifecycle/temporary/keeper.ts";
 import { Keeper } from "../../cluster/lifecycle/temporary/keeper-client.ts";
+import { endpointsOf } from "../../cluster/model/endpoints.ts";
 import { sudoUser } from "../../cluster/model/owner.ts";
 import { storedCluster } from "../../cluster/model/remedy.ts";
 import { encodeValues } from "../../cluster/model/spec-values.ts";
@@ -18,6 +19,7 @@ import {
 } from "../../cluster/processes/foreground.ts";
 import { resolveSpec } from "../../cluster/spec/resolve.ts";
 import { command, UsageError } from "../model/flags.ts";
+import { departuresOf, variablesOf } from "./run/announce.ts";
 import { runFlags, withRunDefaults } from "./run/flags.ts";
 import { withEnvironmentVersion, withSpecValues } from "./up/request.ts";
 
@@ -35,6 +37,7 @@ export default command({
   summary: "Runs a command with a temporary cluster, and deletes the cluster afterwards",
   usage: "-- COMMAND [ARGUMENT...]",
   description: `The command gets KUBECONFIG and KUBUN_CLUSTER, and kubun returns its exit code.
+With --nodes, it also gets KUBUN_INGRESS_URL, KUBUN_INGRESS_PORT and KUBUN_INGRESS_HTTPS_PORT, and with --registry, KUBUN_REGISTRY.
 By default the cluster has one simulated node, and needs neither root nor Linux.
 The other settings of 'kubun up' work too.`,
   examples: [
@@ -109,15 +112,15 @@ The other settings of 'kubun up' work too.`,
       process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
     const started = await Promise.race([keeper.started, interrupted.promise]);
     if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
-    const cluster = storedCluster({ path: started.dataDir });
+    const cluster = storedCluster({ path: started.dataDir })!;
     process.stderr.write(`kubun: the temporary cluster runs ${kubernetesVersionLabel(cluster)}\n`);
-    if (cluster?.runtime === "none" && cluster.simulatedNodes)
-      process.stderr.write("kubun: its nodes are simulated, so no container runs\n");
-    const env = { ...inherited, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
+    const endpoints = endpointsOf(started.dataDir, cluster);
+    for (const line of departuresOf(cluster, endpoints)) process.stderr.write(`kubun: ${line}\n`);
+    const env = { ...inherited, ...variablesOf(started, endpoints) };
     const code = await runForwardingSignals(path, file, rest, env, (pid) =>
       keeper.trackCommand(pid),
     );
-    reportUnstartablePods(started.dataDir, cluster?.strictNodes !== false);
+    reportUnstartablePods(started.dataDir, cluster.strictNodes !== false);
     const isClean = await keeper.finish(code === 0 ? "passed" : "failed");
     return code || (isClean ? 0 : 1);
   },

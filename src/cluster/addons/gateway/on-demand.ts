@@ -14,6 +14,7 @@ import { readJson, writeAtomic } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import { claimIngressPorts } from "../../machine/cluster-listeners.ts";
 import type { HostPorts } from "../../machine/namespaces/host-ports.ts";
+import { PortReservation } from "../../machine/port-reservation.ts";
 import { isWildcard } from "../../model/bind-address.ts";
 import { heldIngressPorts, ingressServingFile } from "../../model/ingress-ports.ts";
 import type { ClusterSpec } from "../../model/spec.ts";
@@ -25,7 +26,6 @@ import { DemandLoop } from "./demand-loop.ts";
 import { saveIngressPorts, sortByPortPreference } from "./kept-ports.ts";
 import { ensureLocalhostCa } from "./localhost-ca.ts";
 import { createGatewayPod, gatewayPodImage, removeGatewayPod } from "./pod.ts";
-import { PortReservation } from "./port-claim.ts";
 import type { GatewayProgramSettings, LiveProgramSettings } from "./program.ts";
 
 const log = logger("gateway");

@@ -7,6 +7,7 @@ import type { Listener } from "../../../dns/listener.ts";
 import { readJson, writeAtomic } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import { splice } from "../../../platform/splice.ts";
+import { isReserved } from "../port-reservation.ts";
 import { HandedPorts, ReceivedPorts } from "./handover.ts";
 import {
   dialerSocket,
@@ -117,7 +118,7 @@ export class Forwarder {
     const listenErrors: ListenErrors = {};
     for (const [key, forward] of desired) {
       try {
-        if (!open.has(key)) open.set(key, await this.#listen(forward));
+        if (!open.has(key)) open.set(key, await this.#listen(holder, forward));
       } catch (error) {
         listenErrors[forward.from.port] = (error as NodeJS.ErrnoException).code ?? String(error);
       }
@@ -131,8 +132,11 @@ export class Forwarder {
     return listenErrors;
   }
 
-  async #listen(forward: Forward | PrivateForward): Promise<OpenForward> {
+  async #listen(holder: string, forward: Forward | PrivateForward): Promise<OpenForward> {
     if ("path" in forward) return { forward, close: await openPrivatePort(forward) };
+    // Root's clusters do not listen on their Ingress ports before they have an Ingress.
+    if (holder.startsWith("ingress ") && !forward.openPort && isReserved(forward.from.port))
+      throw Object.assign(new Error("another cluster has reserved it"), { code: "EADDRINUSE" });
     const from = { ...forward.from, port: forward.openPort ?? forward.from.port };
     const socket = this.#hostPorts.open(from, forward.to);
     return {

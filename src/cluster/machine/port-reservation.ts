@@ -1,7 +1,7 @@
 // Reserves a host port against the machine's other clusters without listening on it, so that the
 // URL which `up` prints is still right when the first Ingress is created.
-import { isPortUnavailable, tryBind } from "../../../gateway/model/host-ports.ts";
-import { runtime } from "../../../platform/runtime/runtime.ts";
+import { isPortUnavailable, tryBind } from "../../gateway/model/host-ports.ts";
+import { runtime } from "../../platform/runtime/runtime.ts";
 
 export class PortReservation {
   /** The reserved port, or 0 if there is none. */
@@ -56,4 +56,12 @@ export class PortReservation {
     this.#lock = undefined;
     this.port = 0;
   }
+}
+
+/** Whether a cluster in this network namespace has reserved the port. */
+export function isReserved(port: number): boolean {
+  const probe = new PortReservation();
+  const isFree = probe.tryReserve(port);
+  probe.release();
+  return !isFree;
 }
