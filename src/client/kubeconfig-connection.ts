@@ -51,6 +51,12 @@ export function proxyOfEnvironment({
   }
 }
 
+/** @internal */
+export const podAccessOf = (http: HttpTransport): PodAccess => ({
+  run: async (...request) => (await import("./pod-upgrades.ts")).run(http, ...request),
+  forward: async (...request) => (await import("./pod-upgrades.ts")).forward(http, ...request),
+});
+
 export async function openConnection(
   userAgent: string,
   options: ConnectOptions,
@@ -71,10 +77,7 @@ export async function openConnection(
     onWarning: options.onWarning ?? printWarning,
     environmentProxy: proxyOfEnvironment(found),
   });
-  const podAccess: PodAccess = {
-    run: async (...request) => (await import("./pod-upgrades.ts")).run(http, ...request),
-    forward: async (...request) => (await import("./pod-upgrades.ts")).forward(http, ...request),
-  };
+  const podAccess = podAccessOf(http);
   if (protocol === "rest")
     return {
       transport: http,

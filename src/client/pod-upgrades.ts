@@ -62,13 +62,23 @@ export async function run(
   }
 }
 
+/** Opens a tunnel to the ports of a pod. */
+export function dialPod(
+  http: HttpTransport,
+  namespace: string,
+  name: string,
+  signal: AbortSignal,
+): ReturnType<typeof openPortForward> {
+  const path = pathOf({ ...pods, namespace, name, subresource: "portforward" });
+  return upgrade(http, path, signal, openPortForward);
+}
+
 export async function forward(
   http: HttpTransport,
   { namespace, pod, port, localPort, onError }: ForwardRequest,
   signal: AbortSignal,
 ): Promise<PortForward> {
-  const path = pathOf({ ...pods, namespace, name: pod, subresource: "portforward" });
-  const dial = () => upgrade(http, path, signal, openPortForward);
+  const dial = () => dialPod(http, namespace, pod, signal);
   // Reports a missing pod or permission now, and not at the first connection.
   (await dial()).close();
   const local = new LocalForward({ dial, port, onError });

@@ -3,6 +3,7 @@
 import type { LocalWebhook } from "../apiserver/model/local-webhooks.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
+import type { PodAccess } from "../client/pod-access.ts";
 import type { OnWarning } from "../client/server-warnings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Stage } from "../simulation/mod.ts";
@@ -10,10 +11,15 @@ import type { SpecOptions } from "./spec.ts";
 
 /** The options of `Cluster.start`. */
 export interface ClusterOptions extends SpecOptions {
-  /** The number of nodes, named simulated-0, simulated-1 and so on. Default 0. */
+  /**
+   * The number of nodes. Default 0. They run containers, which needs root or a machine that is
+   * prepared for rootless clusters.
+   */
   nodes?: number;
-  /** Required with `nodes`: pods only appear to run. For real containers, use `kubun up`. */
-  simulated?: true;
+  /** The nodes, named simulated-0, simulated-1 and so on, run no containers, and need no root. */
+  simulated?: boolean;
+  /** With real nodes, further flags of `kubun run`: `["--ingress-class=nginx"]`. */
+  args?: readonly string[];
   /** KWOK Stages for the simulated objects. By default, pods are ready immediately. */
   stages?: readonly Stage[];
   /**
@@ -28,7 +34,7 @@ export interface ClusterOptions extends SpecOptions {
   skipSimulatedWebhooks?: boolean;
   /**
    * Copies the objects and settings of a running or stopped `kubun up` cluster, given by its name
-   * or data directory.
+   * or data directory. With real nodes, its volumes and images too.
    */
   from?: string;
   /** As `--simulated-nodes`: `nodes` with `simulated`. */
@@ -50,6 +56,8 @@ export interface BaseBackend<Clone = unknown> {
   onWarning?: OnWarning;
   /** Returns a transport that is authenticated as the given user and groups. */
   transport(user: string, ...groups: string[]): ApiTransport;
+  /** Absent where no container runs. */
+  podAccess?(user: string, ...groups: string[]): PodAccess;
   /** Answers the calls of the webhooks of a Service, given as NAMESPACE/NAME, from now on. */
   serveWebhooks(service: string, answer: LocalWebhook): Promise<void>;
   addFault(rule: FaultRule): Promise<InjectedFault>;

@@ -76,10 +76,12 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
     const ofAccount = namespace
       ? ["system:serviceaccounts", `system:serviceaccounts:${namespace}`]
       : [];
-    const direct = this.backend.transport(user, ...new Set([...groups, ...ofAccount]));
+    const allGroups = new Set([...groups, ...ofAccount]);
+    const direct = this.backend.transport(user, ...allGroups);
     const transport = this.#faults.wrap(withSerializableIntegers(direct));
     const client = new Client(transport, FIELD_MANAGER, namespace);
     client.environment = this.#environment;
+    client.podAccess = this.backend.podAccess?.(user, ...allGroups);
     return client;
   }
 
@@ -185,6 +187,8 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
 
   /** The simulation manages only nodes with this annotation. */
   async #annotateNode(name: string, value: string | null): Promise<void> {
+    if (this.backend.podAccess)
+      throw new Error("stopNode and startNode need `simulated: true`: a real node keeps running");
     await this.in("v1/Node").patch(name, "merge", {
       metadata: { annotations: { "kwok.x-k8s.io/node": value } },
     });

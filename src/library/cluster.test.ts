@@ -248,11 +248,24 @@ test.skipIf(lacks("kubectl"))(
 );
 
 test("invalid options are rejected", async () => {
-  await expect(Cluster.start({ nodes: 1 })).rejects.toThrow("simulated: true");
+  await expect(Cluster.start({ nodes: 1, strict: false })).rejects.toThrow("simulated: true");
+  await expect(Cluster.start({ args: ["--registry"] })).rejects.toThrow("requires real nodes");
   await expect(Cluster.start({ stages: [] })).rejects.toThrow("how many");
   await expect(Cluster.start({ nodes: -1, simulated: true })).rejects.toThrow(
     "a non-negative integer",
   );
+});
+
+test("the calls for real pods are refused with simulated ones", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, simulated: true });
+  const calls = [
+    () => cluster.buildImage(".", "app:1"),
+    () => cluster.loadImage("app:1"),
+    () => cluster.importImage("app.tar"),
+    () => cluster.ingressUrl("app"),
+    () => cluster.serviceUrl("app"),
+  ];
+  for (const call of calls) await expect(call()).rejects.toThrow("needs real pods");
 });
 
 test("as with `up`, a cluster has the root CA, signed certificates, NodeRestriction and component settings", async () => {

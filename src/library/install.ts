@@ -22,9 +22,6 @@ export async function install(
   const deployment = items.find(({ kind }) => kind === "Deployment");
   const { name, namespace } = deployment?.metadata ?? {};
   if (!name || !namespace) throw new TypeError("install: pass the result of manifestsOf");
-  const others = items.filter((item) => item !== deployment);
-  await applyManifests(transport, others, { fieldManager });
-  await applyManifests(transport, deployment!, { fieldManager, dryRun: true });
   const installation: Installation = {
     name,
     namespace,
@@ -32,8 +29,12 @@ export async function install(
     hasMountedCertificate: false,
     webhooks: new Set(),
   };
+  // First, because a cluster with real nodes refuses it.
   await backend.serveWebhooks(`${namespace}/${serviceNameOf(installation)}`, (path, body) =>
     answerWebhook(installation, path, body),
   );
+  const others = items.filter((item) => item !== deployment);
+  await applyManifests(transport, others, { fieldManager });
+  await applyManifests(transport, deployment!, { fieldManager, dryRun: true });
   return installation;
 }

@@ -19,3 +19,4 @@ export type { ClusterOptions } from "./backend.ts";
 export { type CheckOptions, check } from "./check.ts";
 export { Cluster } from "./cluster.ts";
 export type { Fault, FaultRules, FaultyRequest } from "./faults.ts";
+export type { IngressUrlOptions, ServiceUrlOptions } from "./options.ts";

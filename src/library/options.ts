@@ -2,12 +2,14 @@
 
 import { deepEqual } from "../api/equal.ts";
 import { checkArgument, type OptionRules } from "../client/check-arguments.ts";
+import type { WaitOptions } from "../client/wait-for.ts";
 import type { ClusterOptions } from "./backend.ts";
 
 export const clusterOptionRules: OptionRules<ClusterOptions> = {
   types: {
     nodes: "number",
     simulated: "boolean",
+    args: "array",
     stages: "array",
     strict: "boolean",
     skipSimulatedWebhooks: "boolean",
@@ -27,6 +29,30 @@ export const clusterOptionRules: OptionRules<ClusterOptions> = {
     controllerManagerArg: ["string", "array"],
     schedulerArg: ["string", "array"],
   },
+};
+
+/** The options of `Cluster.ingressUrl`. */
+export interface IngressUrlOptions extends WaitOptions {
+  /** Required if the Ingress has several hosts, or a wildcard. */
+  host?: string;
+}
+
+export const ingressUrlRules: OptionRules<IngressUrlOptions> = {
+  types: { host: "string", namespace: "string", timeout: "number", signal: "object" },
+  isClosed: true,
+};
+
+/** The options of `Cluster.serviceUrl`. */
+export interface ServiceUrlOptions {
+  /** Default "default". */
+  namespace?: string;
+  /** The name or number of the Service's port. Required if it has several. */
+  port?: number | string;
+}
+
+export const serviceUrlRules: OptionRules<ServiceUrlOptions> = {
+  types: { namespace: "string", port: ["number", "string"] },
+  isClosed: true,
 };
 
 /** The options whose flag of `kubun up` has another name, by that name. */

@@ -47,15 +47,15 @@ export interface StartOptions
 export function checkNodeOptions({
   nodes: count = 0,
   simulated,
+  args,
   stages,
   strict,
 }: ClusterOptions): void {
   if (!Number.isInteger(count) || count < 0)
     throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
   if (count > 0 && !simulated)
-    throw new RangeError(
-      "the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up --name NAME`",
-    );
+    throw new RangeError("kubun/web has only simulated nodes: set `simulated: true`");
+  if (args) throw new RangeError("args requires real nodes: set `nodes`, without `simulated`");
   if (stages && count === 0)
     throw new RangeError("stages require simulated nodes: set how many with `nodes`");
   if (strict && count === 0)

@@ -15,6 +15,7 @@ import { openStoredCluster, type StorageLimits } from "./stored-cluster.ts";
 /** The library's options that can refer to files. */
 const unsupportedOptions = [
   "from",
+  "args",
   "apiserverArg",
   "controllerManagerArg",
   "schedulerArg",

@@ -80,7 +80,7 @@ export const scenarios: Record<string, () => Promise<void>> = {
   },
 
   async "errors keep their classes, and values their content"() {
-    check((await errorOf(Cluster.start({ nodes: 1 }))) instanceof RangeError, true);
+    check((await errorOf(Cluster.start({ nodes: -1, simulated: true }))) instanceof RangeError, true);
     await using cluster = await Cluster.start();
     const pods = cluster.in("v1/Pod", "default");
     check(isNotFound(await errorOf(pods.get("none"))), true);

@@ -1,0 +1,56 @@
+// A port on 127.0.0.1 that leads to one host of an Ingress. A URL with the host's own name would not
+// do: Node.js and Deno ask the resolver for NAME.localhost, and any other name is another machine's.
+import { once } from "node:events";
+import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import { type Duplex, pipeline } from "node:stream";
+
+export interface IngressProxy {
+  readonly url: string;
+  close(): void;
+}
+
+/** @param controller the URL of the cluster's Ingress controller */
+export async function proxyToIngress(controller: URL, name: string): Promise<IngressProxy> {
+  const { host, origin } = new URL(`http://${name}:${controller.port || 80}`);
+  const target = {
+    host: controller.hostname.replace(/^\[|\]$/g, ""),
+    port: +controller.port || 80,
+  };
+
+  function relay(incoming: IncomingMessage, response: ServerResponse): void {
+    const { method, url: path } = incoming;
+    const headers = { ...incoming.headers, host };
+    const outgoing = request({ ...target, method, path, headers, agent: false }, (answer) => {
+      const { location } = answer.headers;
+      // As nginx does, so that a client follows a redirect through this port.
+      if (location?.startsWith(`${origin}/`))
+        answer.headers.location = url + location.slice(origin.length);
+      response.writeHead(answer.statusCode!, answer.statusMessage, answer.headers).flushHeaders();
+      pipeline(answer, response, () => {});
+    });
+    outgoing.on("error", () => response.destroy());
+    response.on("close", () => outgoing.destroy());
+    incoming.pipe(outgoing);
+  }
+
+  function relayUpgrade(
+    { method, url, headers }: IncomingMessage,
+    client: Duplex,
+    head: Buffer,
+  ): void {
+    const fields = Object.entries({ ...headers, host }).map(
+      ([key, value]) => `${key}: ${value}\r\n`,
+    );
+    const socket = connect(target);
+    socket.write(`${method} ${url} HTTP/1.1\r\n${fields.join("")}\r\n`, "latin1");
+    socket.write(head);
+    // Each side sees a failure of the other as a closed connection.
+    pipeline(client, socket, client, () => {});
+  }
+
+  const server = createServer({ requestTimeout: 0 }, relay).on("upgrade", relayUpgrade);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url, close: () => server.close().closeAllConnections() };
+}
