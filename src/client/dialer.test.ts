@@ -89,20 +89,15 @@ test("the server's certificate is verified inside a tunnel", async () => {
 });
 
 test.each(["http", "socks5"] as const)(
-  "if a %s proxy refuses, the environment's is bypassed with a warning, but a proxy-url is not",
+  "if a %s proxy refuses, the request fails and names the setting, as with kubectl",
   async (scheme) => {
-    using warn = spyOn(console, "warn").mockImplementation(() => {});
     await using server = await startPod();
     using proxy = await startProxy(scheme, undefined);
     using strict = transportFor({ server: server.url, proxyUrl: proxy.url });
     await expect(strict.get(pod)).rejects.toThrow(`through proxy-url ${scheme}://127.0.0.1:`);
     const environmentProxy = { url: proxy.url, variable: "HTTPS_PROXY" };
     using transport = transportFor({ server: server.url }, { environmentProxy });
-    await expectAllCallsWork(transport);
-    expect(proxy.targets).toHaveLength(2);
-    expect(warn.mock.calls).toEqual([
-      [expect.stringMatching(/add 127.0.0.1 to NO_PROXY .*HTTPS_PROXY/)],
-    ]);
+    await expect(transport.get(pod)).rejects.toThrow(`through HTTPS_PROXY ${scheme}://127.0.0.1:`);
   },
 );
 
@@ -123,8 +118,7 @@ test("a CA bundle without a certificate is named as the cause", async () => {
   await expect(transport.get(pod)).rejects.toThrow("unable to parse bytes as PEM block");
 });
 
-test("HTTP_PROXY is bypassed if it cannot forward to a plain server", async () => {
-  using _ = spyOn(console, "warn").mockImplementation(() => {});
+test("a request to a plain server fails if HTTP_PROXY does not forward it", async () => {
   using server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
@@ -133,8 +127,8 @@ test("HTTP_PROXY is bypassed if it cannot forward to a plain server", async () =
   using proxy = await startProxy("http", undefined);
   const environmentProxy = { url: proxy.url, variable: "HTTP_PROXY" };
   using transport = transportFor({ server: server.url.origin }, { environmentProxy });
-  expect(await transport.post("/write", {})).toEqual({ a: 1 });
-  expect(proxy.targets).toEqual([`${server.url.origin}/version`]);
+  await expect(transport.post("/write", {})).rejects.toThrow();
+  expect(proxy.targets).toEqual([`${server.url.origin}/write`]);
 });
 
 test.each([

@@ -5,7 +5,14 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as tlsConnect from "../tls/connect.ts";
-import { basicAuthorization, dial, isForwarded, type ProxyServer, proxyFields } from "./dial.ts";
+import {
+  basicAuthorization,
+  dial,
+  isForwarded,
+  type ProxyServer,
+  proxyFields,
+  withDialTimeout,
+} from "./dial.ts";
 
 let undo: DisposableStack;
 beforeEach(() => {
@@ -93,20 +100,20 @@ test("a server that is not verified loses its connection, and an unusable key is
   await expect(dial({ url, tls: { cert: "a", key: "b" } }, undefined)).rejects.toThrow(/^tls: /);
 });
 
-test("a proxy's refusal fails the request, unless its owner falls back to a direct connection", async () => {
+test("a proxy's refusal fails the request, in the words of its owner", async () => {
   const refusal = "HTTP/1.1 403 Forbidden\r\n\r\n";
   const server = await serve();
   const url = new URL(`http://${server.host}`);
   const proxy: ProxyServer = { url: `http://${(await serve([refusal, refusal])).host}` };
   await expect(dial({ url, proxy }, undefined)).rejects.toThrow("403 Forbidden");
-  proxy.onFailure = (_, connectDirectly) => connectDirectly();
-  expect((await kept(dial({ url, proxy }, undefined))).remotePort).toBe(server.port);
+  proxy.describeFailure = (cause) => new Error(`described: ${cause.message}`);
+  await expect(dial({ url, proxy }, undefined)).rejects.toThrow(/^described: .*403 Forbidden/);
 });
 
-test("an abort closes the attempt, without a fallback", async () => {
+test("an abort closes the attempt, with its own reason", async () => {
   const silent = await serve();
   const aborted = new AbortController();
-  const proxy = { url: `http://${silent.host}`, onFailure: () => Promise.reject("fallback") };
+  const proxy = { url: `http://${silent.host}`, describeFailure: () => new Error("described") };
   const result = dial({ url, proxy }, aborted.signal).catch((error: unknown) => error);
   await silent.asked;
   aborted.abort("stopping");
@@ -115,7 +122,8 @@ test("an abort closes the attempt, without a fallback", async () => {
 });
 
 test("a proxy that does not respond times out", async () => {
-  const proxy = { url: `http://${(await serve()).host}`, timeout: 1 };
+  const proxy = { url: `http://${(await serve()).host}` };
+  const connect = (limit: AbortSignal) => dial({ url, proxy }, limit);
   for (const signal of [undefined, new AbortController().signal])
-    await expect(dial({ url, proxy }, signal)).rejects.toThrow("i/o timeout");
+    await expect(withDialTimeout(signal, connect, 1)).rejects.toThrow("i/o timeout");
 });

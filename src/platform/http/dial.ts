@@ -11,10 +11,8 @@ import { requestConnect, requestSocks } from "./tunnel.ts";
 export interface ProxyServer {
   /** With the scheme http, https, socks5 or socks5h. */
   readonly url: string;
-  /** Milliseconds to connect through it. Default 30 000. */
-  readonly timeout?: number | undefined;
-  /** Takes over if no connection can be made through it. Nothing has been sent to the server. */
-  onFailure?(error: Error, connectDirectly: () => Promise<Socket>): Promise<Socket>;
+  /** Gives the error for a connection that cannot be made through it. */
+  describeFailure?(cause: Error): Error;
 }
 
 export interface Destination {
@@ -139,11 +137,10 @@ async function attempt(
   const connect = async (signal: AbortSignal): Promise<Socket> =>
     await secured(await open(signal), destination, signal, protocols);
   try {
-    return await withDialTimeout(aborted, connect, proxy?.timeout);
+    return await withDialTimeout(aborted, connect);
   } catch (error) {
-    if (!proxy?.onFailure || aborted?.aborted) throw error;
-    const direct = { ...destination, proxy: undefined };
-    return await proxy.onFailure(error as Error, () => dial(direct, aborted, protocols));
+    if (!proxy?.describeFailure || aborted?.aborted) throw error;
+    throw proxy.describeFailure(error as Error);
   }
 }
 
