@@ -19,6 +19,9 @@ const files: Flag<readonly string[]> = repeated(
   "file of KWOK Stage objects that replace the default stages of their kind; may be repeated",
 );
 
+/** What else a file for KWOK's --config can have. */
+const OTHER_KINDS = /^(Kwok\w+|Metric|(Cluster)?(Attach|Exec|Logs|PortForward|ResourceUsage))$/;
+
 export function readStagesFile(file: string): Stage[] {
   const invalid = (why: string) => new UsageError(`--stages ${file}: ${why}`);
   let objects: { kind?: string; apiVersion?: string }[];
@@ -29,7 +32,7 @@ export function readStagesFile(file: string): Stage[] {
   } catch (error) {
     throw invalid((error as Error).message);
   }
-  return objects.flatMap((object) => {
+  const stages = objects.flatMap((object) => {
     if (
       object.apiVersion !== "kwok.x-k8s.io/v1alpha1" &&
       object.apiVersion !== "config.kwok.x-k8s.io/v1alpha1"
@@ -38,12 +41,16 @@ export function readStagesFile(file: string): Stage[] {
         `${object.apiVersion ?? "an object"} ${object.kind ?? "without a kind"} is not a KWOK resource`,
       );
     if (object.kind === "Stage") return [object as Stage];
+    if (!OTHER_KINDS.test(object.kind ?? ""))
+      throw invalid(`KWOK has no kind ${JSON.stringify(object.kind ?? "")}: write kind: Stage`);
     logger("simulation").warn("Ignoring an object that is not a Stage", {
       file,
       kind: object.kind ?? "",
     });
     return [];
   });
+  if (stages.length === 0) throw invalid("the file has no object with kind: Stage");
+  return stages;
 }
 
 export default command({
