@@ -128,6 +128,7 @@ describe.skipIf(
     );
     expect(files).not.toContain("errors.txt");
     expect(await user("find saved ! -user jo")).toBe("");
+    expect(await user("find saved/* -prune -perm /077")).toBe("");
     // A cluster does not warn about its own defaults, or about the order of its own start.
     expect(await user("cat saved/logs/*")).not.toMatch(
       /--runtime-config|imported images|static pod path/,

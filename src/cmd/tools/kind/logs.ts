@@ -22,6 +22,8 @@ export const logs = subcommand({
     log(`Exporting logs for cluster "${name}" to:`);
     printLines([output]);
     if (await exportLogsWithSudo(found, resolve(output))) return;
+    // The files have every ConfigMap and each pod's variables.
+    process.umask(0o077);
     await writeArtifacts(
       { dataDir: dir.path, kubeconfig: dir.file("admin.kubeconfig") },
       output,
