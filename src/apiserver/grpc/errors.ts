@@ -6,7 +6,13 @@ import {
   isProtobuf,
 } from "../../api/codec/protobuf.ts";
 import { messageSchema } from "../../api/schema.ts";
-import { badRequest, type ClientMistakeError, MAX_CAUSES, type Status } from "../../api/status.ts";
+import {
+  badRequest,
+  type ClientMistakeError,
+  errorFromText,
+  MAX_CAUSES,
+  type Status,
+} from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { elide, ShortenableError } from "../../rpc/grpc/trailer-budget.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
@@ -66,6 +72,13 @@ class ApiError extends ShortenableError {
       details: details && { ...details, name: short(details.name), causes },
     };
     return new ApiError(status, this.code);
+  }
+}
+
+/** A 403 that the gRPC services decide themselves, with a Status like those of the REST API. */
+export class Refusal extends ApiError {
+  constructor(message: string) {
+    super(errorFromText(403, message).status, Code.PermissionDenied);
   }
 }
 

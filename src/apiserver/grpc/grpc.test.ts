@@ -524,7 +524,11 @@ test("exec works over REST, and it and Secrets behind a proxy only with the call
     organizations: ["system:masters"],
   });
   for (const call of [run, list, watch]) {
-    await expect(call(behindProxy(undefined, token))).rejects.toThrow("a proxy's credentials");
+    await expect(call(behindProxy(undefined, token))).rejects.toMatchObject({
+      code: 403,
+      reason: "Forbidden",
+      message: expect.stringContaining("a proxy's credentials"),
+    });
     await expect(call(behindProxy("guessed", token))).rejects.toMatchObject({ code: 401 });
     await expect(call(behindProxy("guessed", undefined, { cert, key }))).rejects.toThrow(
       "a proxy's credentials",

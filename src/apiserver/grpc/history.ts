@@ -21,7 +21,7 @@ import {
 import type { HistoryRecorder } from "../history/recorder.ts";
 import type { Resources } from "../registry/registry.ts";
 import { resourceNamed } from "../registry/resource-names.ts";
-import { invalidArgument } from "./errors.ts";
+import { invalidArgument, Refusal } from "./errors.ts";
 import { pathOf } from "./paths.ts";
 import { ProxyRefusal, SECRET_HISTORY_PATH } from "./proxy-guard.ts";
 import type { RestBridge } from "./rest.ts";
@@ -100,8 +100,7 @@ async function selectorOf(access: HistoryAccess, target: ObjectName): Promise<Qu
 async function authorizeSecretValues(rest: RestBridge, context: HandlerContext): Promise<void> {
   await rest.authorize(context, "POST", SECRET_HISTORY_PATH).catch((error: unknown) => {
     if (!isForbidden(error)) throw error;
-    throw new RpcError(
-      Code.PermissionDenied,
+    throw new Refusal(
       `the values of Secrets in the history need the verb "post" on the non-resource URL ${SECRET_HISTORY_PATH}, which administrators have`,
     );
   });

@@ -3,14 +3,15 @@
 // token that the caller itself has sent.
 import { CALLER_AUTHORIZATION } from "../../client/pod-access.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
-import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
+import type { HandlerContext } from "../../rpc/model/types.ts";
 import type { ApiPeer } from "../http/incoming.ts";
 import { decodePath, resourcePath } from "../http/path.ts";
+import { Refusal } from "./errors.ts";
 
 /** What the API server's flags allow with a proxy's credentials. */
 export type ThroughProxy = Readonly<Record<"exec" | "secrets", boolean>>;
 
-export class ProxyRefusal extends RpcError {}
+export class ProxyRefusal extends Refusal {}
 
 const actions = { exec: "running commands", secrets: "using Secrets and tokens" } as const;
 
@@ -48,7 +49,6 @@ export function guardedFields(
   // A certificate would take precedence over the token.
   if (!authorization || client.certificate || client.unverified)
     throw new ProxyRefusal(
-      Code.PermissionDenied,
       `${actions[guard]} with a proxy's credentials is disabled: use a proxy without credentials, and send your own token also as "${CALLER_AUTHORIZATION}: Bearer TOKEN", as kubun's client does; or call the API server directly, or start the cluster with --apiserver-arg grpc-${guard}-through-proxy=true`,
     );
   const others = fields.filter((_, i) => fields[i - (i % 2)] !== "authorization");

@@ -18,7 +18,7 @@ import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import type { RawCall, RawListener, RawMessage } from "../../rpc/model/raw.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { codecFor } from "./codecs.ts";
-import { invalidArgument, rpcErrorFromStatus } from "./errors.ts";
+import { invalidArgument, Refusal, rpcErrorFromStatus } from "./errors.ts";
 import type { BodyReceiver, Caller } from "./rest.ts";
 import { WatchMessages } from "./watch-messages.ts";
 
@@ -198,10 +198,7 @@ export class WatchStreams {
     if (!stream)
       throw new RpcError(Code.NotFound, "this API server has no such stream: call WatchMany again");
     if (user !== owner)
-      throw new RpcError(
-        Code.PermissionDenied,
-        "another user has opened this stream: call WatchMany again",
-      );
+      throw new Refusal("another user has opened this stream: call WatchMany again");
     stream.update(caller, add, cancel);
   }
 }
