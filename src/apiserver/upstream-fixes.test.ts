@@ -52,6 +52,12 @@ test.each<[what: string, path: string, body: object, error: string]>([
   ["a step of zero (kubernetes#139698)", SLICES, ranged({ min: "1", step: "0" }), "step"],
   ["a negative step (kubernetes#140666)", SLICES, ranged({ min: "1", step: "-1" }), "step"],
   [
+    "a negative minimum with a step",
+    SLICES,
+    ranged({ min: "-2", step: "1" }),
+    'min: Invalid value: "-2": must be greater than or equal to 0',
+  ],
+  [
     "an attribute with two slashes (kubernetes#141644)",
     SLICES,
     sliceOf({ attributes: { "a/b/c": { int: 1 } } }),

@@ -69,20 +69,21 @@ function validateRange(
     errors.gates.enabled("DRAFractionalCapacityRange") &&
     given.some(([, value]) => nano(value) % NANOS_PER_UNIT !== 0n);
   const unit = isFractional ? NANOS_PER_MILLI : NANOS_PER_UNIT;
-  const unsafe = given.filter(
-    ([, value]) =>
-      inUnits(value, unit) > MAX_INT64 || (isFractional && nano(value) % NANOS_PER_MILLI !== 0n),
-  );
-  if (isFractional || step !== undefined)
-    for (const [name, value] of unsafe)
-      invalid(
-        name,
-        value,
-        isFractional
-          ? "value cannot be represented as a milli value"
-          : `must not be larger than ${MAX_INT64}`,
-      );
-  if (step === undefined || unsafe.length > 0) return;
+  const problemOf = (value: string): string | undefined => {
+    const units = inUnits(value, unit);
+    if (isFractional)
+      return nano(value) % unit !== 0n || units > MAX_INT64 || units < -MAX_INT64
+        ? "value cannot be represented as a milli value"
+        : undefined;
+    if (nano(value) < 0n) return "must be greater than or equal to 0";
+    return units > MAX_INT64 ? `must not be larger than ${MAX_INT64}` : undefined;
+  };
+  const unsafe = given.filter(([, value]) => problemOf(value));
+  const reportUnsafe = (): void => {
+    for (const [name, value] of unsafe) invalid(name, value, problemOf(value)!);
+  };
+  if (isFractional && unsafe.length > 0) return reportUnsafe();
+  if (step === undefined) return;
   if (nano(step) <= 0n) return invalid("step", step, "must be greater than zero");
   const first = { ...parseQuantity(min), nano: nano(min) + nano(step) };
   if (first.nano > nano(capacity))
@@ -91,6 +92,7 @@ function validateRange(
       step,
       `one step ${formatQuantity(first)} is larger than capacity value: ${capacity}`,
     );
+  if (unsafe.length > 0) return reportUnsafe();
   for (const value of max === undefined ? [defaultValue] : [defaultValue, max])
     if ((inUnits(value, unit) - inUnits(min, unit)) % inUnits(step, unit) !== 0n)
       invalid("step", value, `value is not a multiple of a given step (${step}) from (${min})`);
