@@ -161,7 +161,6 @@ winkernel: { enableDSR: false, forwardHealthCheckVip: false, networkName: "" }
     "masquerade-all": "false",
     "kube-api-burst": "0",
     "kube-api-qps": "0",
-    "nftables-min-sync-period": "1s",
     v: "0",
   });
 });

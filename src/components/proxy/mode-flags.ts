@@ -70,13 +70,3 @@ export function modeNotice(mode: Mode, scheduler = ""): string | undefined {
   const detail = isApproximated ? `, which picks endpoints at random and not by ${scheduler}` : "";
   return `The ${mode} mode is served with nftables${detail}`;
 }
-
-/** A KubeProxyConfiguration has a section for each mode, and only that of its `mode` counts. */
-export function isOfOtherMode(path: string, config: Readonly<Record<string, unknown>>): boolean {
-  const [section, field = ""] = path.split(".");
-  const { mode } = config;
-  if (section === "ipvs") return Boolean(mode) && mode !== "ipvs";
-  if (section === "iptables") return mode === "nftables" && field !== "localhostNodePorts";
-  // The periods of this section have always applied, whatever the mode.
-  return section === "nftables" && field.startsWith("masquerade") && mode !== "nftables";
-}

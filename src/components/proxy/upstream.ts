@@ -4,7 +4,6 @@ import type { ConfigKind } from "../model/component-config.ts";
 import { loggingFields } from "../model/process-flags.ts";
 import { forFlags, ignoredBoolean, ignoredFlag, type UnusedFlags } from "../model/unused-flags.ts";
 import { unusedClientFlags, unusedCommonFlags } from "../model/upstream.ts";
-import { isOfOtherMode } from "./mode-flags.ts";
 
 const NO_IPVS = "the ipvs mode is served with nftables, and has no IPVS rules or interface";
 
@@ -24,7 +23,14 @@ export const proxyConfig: ConfigKind = {
   kind: "KubeProxyConfiguration",
   apiVersion: "kubeproxy.config.k8s.io/v1alpha1",
   allowDuplicates: true,
-  isInactive: isOfOtherMode,
+  // As upstream, only the sections for the file's `mode` count. The ipvs mode also reads iptables.
+  isInactive(path, { mode }) {
+    const [section] = path.split(".");
+    if (section === "iptables")
+      return mode === "nftables" && path !== "iptables.localhostNodePorts";
+    if (section === "ipvs") return Boolean(mode) && mode !== "ipvs";
+    return section === "nftables" && mode !== "nftables";
+  },
   writtenFields: `bindAddress bindAddressHardFail clusterCIDR detectLocalMode featureGates
     healthzBindAddress hostnameOverride metricsBindAddress mode nodePortAddresses oomScoreAdj
     clientConnection.kubeconfig clientConnection.qps clientConnection.burst logging.verbosity
