@@ -147,6 +147,7 @@ export const testPackages: readonly SystemPackage[] = [
     files: ["chromium-headless-shell"],
   },
   { name: "xfsprogs", why: "a file system with reflinks", files: ["mkfs.xfs"] },
+  { name: "btrfs-progs", why: "a file system that copies on write", files: ["mkfs.btrfs"] },
   { name: "strace", why: "makes system calls fail", files: ["strace"] },
   {
     name: "libnss3-tools",

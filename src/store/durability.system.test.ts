@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { StoreClient, StoreError } from "../client/etcd/store-client.ts";
+import { mustRun, run } from "../platform/process.ts";
 import { lacks } from "../testing/needs.ts";
 import { WatchRecorder } from "../testing/store-contract.ts";
 import { Store, type StoreOptions } from "./mod.ts";
@@ -225,6 +226,28 @@ test("a request larger than the limit is refused", async () => {
     "etcdserver: request is too large",
   );
 });
+
+const hasBtrfs = readFileSync("/proc/filesystems", "utf8").includes("btrfs");
+
+test.skipIf(lacks("root", "mkfs.btrfs", ["btrfs in the kernel", hasBtrfs]))(
+  "keys can be deleted on a btrfs that another program keeps full",
+  async () => {
+    const [image, dir] = [join(tempDirectory(), "disk"), tempDirectory()];
+    await mustRun(["truncate", "--size=160M", image]);
+    await mustRun(["mkfs.btrfs", "--quiet", image]);
+    await mustRun(["mount", "-o", "loop", image, dir]);
+    cleanup.push(async () => void (await mustRun(["umount", dir])));
+    const { client } = await open(join(dir, "data"), { segmentBytes: 1024 * 1024 });
+    const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`);
+    for (const key of keys) await put(client, key, "value");
+    const filler = [`of=${join(dir, "filler")}`, "oflag=append", "conv=notrunc,fsync"];
+    for (const key of keys) {
+      for (const size of ["bs=1M", "bs=4k"]) await run(["dd", "if=/dev/zero", ...filler, size]);
+      await client.txn([], [{ type: "delete", key: bytes(key) }]);
+    }
+    expect((await readAll(client)).count).toBe(0);
+  },
+);
 
 test.skipIf(lacks("root", "mount"))(
   "a full disk stops the writes, is reported, and loses nothing",

@@ -1,6 +1,7 @@
 // File operations for durability and recovery.
-import { readFileSync, readSync } from "node:fs";
-import { libc } from "../../platform/ffi.ts";
+import { closeSync, openSync, readFileSync, readSync } from "node:fs";
+import { libc, ptr } from "../../platform/ffi.ts";
+import { isLinux } from "../../platform/system.ts";
 
 /** Reads bytes at a position. Returns fewer only at the end of the file. */
 export function readAt(fd: number, position: number, length: number): Uint8Array {
@@ -45,6 +46,25 @@ export function preallocate(fd: number, offset: number, length: number): boolean
   // Other errors only mean that the file system does not support preallocation.
   const errno = libc().posix_fallocate(fd, BigInt(offset), BigInt(length));
   return errno !== ENOSPC && errno !== EDQUOT;
+}
+
+const FS_IOC_GETFLAGS = 0x8008_6601n;
+const FS_IOC_SETFLAGS = 0x4008_6602n;
+const FS_NOCOW_FL = 0x80_0000;
+
+/**
+ * Makes btrfs overwrite the blocks of a directory's new files in place, like `chattr +C`. Otherwise
+ * the second write to a preallocated block needs free space. Other file systems refuse the flag.
+ */
+export function overwriteInPlace(dir: string): void {
+  if (!isLinux) return;
+  const fd = openSync(dir, "r");
+  const flags = new Int32Array(2);
+  if (libc().ioctl(fd, FS_IOC_GETFLAGS, ptr(flags)) === 0) {
+    flags[0]! |= FS_NOCOW_FL;
+    libc().ioctl(fd, FS_IOC_SETFLAGS, ptr(flags));
+  }
+  closeSync(fd);
 }
 
 /** Whether an error says that the disk is full, rather than broken. */

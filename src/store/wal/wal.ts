@@ -17,7 +17,7 @@ import { fsyncDirectory, fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { runSync } from "../../platform/time/steps.ts";
 import { describeLostEnd, EndMarkWriter, readEndMark } from "./end-mark.ts";
-import { isNoSpace, preallocate } from "./files.ts";
+import { isNoSpace, overwriteInPlace, preallocate } from "./files.ts";
 import {
   type Entry,
   encodeFrame,
@@ -165,6 +165,7 @@ export class Wal {
   /** Like `open`, and yields after each frame that it reads. */
   static *openInSteps(dir: string, options: WalOptions): Generator<void, Wal> {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
+    overwriteInPlace(dir);
     for (const name of readdirSync(dir)) if (name.endsWith(".tmp")) rmSync(join(dir, name));
     const newest = listSegments(dir).at(-1);
     if (newest) syncAndDropCache(newest.path);
