@@ -1,5 +1,5 @@
-// Finds the pod that fills the disk, for nodes that have no disk thresholds. Unlike those, this sets
-// no condition and spares all other pods, because the disk may be a laptop's, and full of other files.
+// Finds the pod that fills the disk, for nodes that have no disk thresholds. Unlike those, this
+// spares all other pods, because the disk may be a laptop's, and full of other files.
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { podRequests } from "../../api/rules/resources.ts";
@@ -61,6 +61,35 @@ export function findHog(
       message: `The node was low on resource: ${resource}. Available: ${formatAmount(resource, available)}. The pod was using ${formatAmount(resource, hog.used)}. `,
     }
   );
+}
+
+/**
+ * Notices that a controller replaces an evicted pod with one that fills the disk again. Only the
+ * taint of DiskPressure keeps the next replacement away.
+ */
+export class RepeatedEvictions {
+  readonly #period: number;
+  /** The time of the last eviction, by the UID of the pod's controller. */
+  readonly #evictedAt = new Map<string, number>();
+  #holdsBackUntil = 0;
+
+  /** @param period in milliseconds: how long an eviction counts, and how long pods are held back */
+  constructor(period: number) {
+    this.#period = period;
+  }
+
+  record(pod: coreV1.Pod, now: number): void {
+    for (const [uid, at] of this.#evictedAt)
+      if (now - at >= this.#period) this.#evictedAt.delete(uid);
+    const controller = pod.metadata.ownerReferences?.find((owner) => owner.controller);
+    if (controller === undefined) return;
+    if (this.#evictedAt.has(controller.uid)) this.#holdsBackUntil = now + this.#period;
+    this.#evictedAt.set(controller.uid, now);
+  }
+
+  isHoldingBack(now: number): boolean {
+    return now < this.#holdsBackUntil;
+  }
 }
 
 /**

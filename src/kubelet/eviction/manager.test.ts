@@ -278,6 +278,30 @@ describe("on a full disk of 1 MiB", () => {
     expect([n.manager.conditions, n.removed]).toEqual([[], []]);
   });
 
+  test("a second eviction for one controller gives the node DiskPressure for a while", async () => {
+    const PERIOD = 300_000;
+    const pods: coreV1.Pod[] = [];
+    using n = start(pods, {
+      options: { pressureTransitionPeriod: PERIOD, activePods: () => pods },
+    });
+    const conditionsAfter = async (ms: number, controller?: string) => {
+      const owner = { apiVersion: "apps/v1", kind: "ReplicaSet", name: "a", controller: true };
+      const hog = pod("layer", 0);
+      hog.metadata.ownerReferences = [{ ...owner, uid: controller ?? "" }];
+      pods.splice(0, 1, ...(controller ? [hog] : []));
+      n.clock.advance(ms);
+      await n.manager.synchronize();
+      return n.manager.conditions;
+    };
+    expect(await conditionsAfter(0, "first")).toEqual([]);
+    expect(await conditionsAfter(1000, "second")).toEqual([]);
+    expect(await conditionsAfter(PERIOD - 1000, "first")).toEqual([]);
+    expect(await conditionsAfter(1000, "first")).toEqual(["DiskPressure"]);
+    expect(await conditionsAfter(PERIOD - 1)).toEqual(["DiskPressure"]);
+    expect(await conditionsAfter(1)).toEqual([]);
+    expect(n.warned).toEqual(["changed", "changed"]);
+  });
+
   test("a finished pod loses its containers instead", async () => {
     using n = start([pod("small", 0), { ...pod("layer", 0), status: { phase: "Failed" } }]);
     await n.manager.synchronize();

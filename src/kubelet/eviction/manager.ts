@@ -19,7 +19,7 @@ import {
   type ThresholdEvaluation,
 } from "../model/thresholds.ts";
 import { type PodContext, recorder } from "../pod/context.ts";
-import { findHog, findShortage, reclaimableUsage } from "./full-disk.ts";
+import { findHog, findShortage, RepeatedEvictions, reclaimableUsage } from "./full-disk.ts";
 import { exceededStorageLimit, hasStorageLimits } from "./limits.ts";
 import {
   imageFsPath,
@@ -87,6 +87,7 @@ const IMMEDIATE_GRACE_SECONDS = 1;
 export class EvictionManager {
   readonly #o: EvictionOptions;
   readonly #pressure: PressureTracker;
+  readonly #repeats: RepeatedEvictions;
   #conditions: readonly coreV1.NodeConditionType[] = [];
   #imageFs: string | undefined;
   /** The pods that the last check has evicted. */
@@ -103,6 +104,7 @@ export class EvictionManager {
   constructor(options: EvictionOptions) {
     this.#o = options;
     this.#pressure = new PressureTracker(options.thresholds, options.pressureTransitionPeriod);
+    this.#repeats = new RepeatedEvictions(options.pressureTransitionPeriod);
   }
 
   /** The node's pressure conditions. */
@@ -174,12 +176,19 @@ export class EvictionManager {
     this.#imageFs ??= await imageFsPath(context);
     const observations = makeSignalObservations(context, this.#imageFs, memoryForPods);
     const verdict = this.#pressure.synchronize(observations, now);
-    const before = [...this.#conditions].sort().join();
-    this.#conditions = verdict.conditions;
-    if (before !== [...verdict.conditions].sort().join()) this.#o.onConditionsChanged();
+    this.#setConditions(verdict.conditions, now);
     if (this.#o.enforceStorageLimits && (await this.#enforceStorageLimits(this.#imageFs))) return;
     await this.#reclaimOrEvict(verdict, observations, this.#imageFs);
     await this.#evictHog(observations, this.#imageFs);
+  }
+
+  #setConditions(byThresholds: readonly coreV1.NodeConditionType[], now: number): void {
+    const before = this.#conditions.toSorted().join();
+    const isLooping = this.#repeats.isHoldingBack(now);
+    this.#conditions = [
+      ...new Set([...byThresholds, ...(isLooping ? ["DiskPressure" as const] : [])]),
+    ];
+    if (before !== this.#conditions.toSorted().join()) this.#o.onConditionsChanged();
   }
 
   async #evictHog(observations: Observations, imageFs: string): Promise<void> {
@@ -203,7 +212,9 @@ export class EvictionManager {
       await waitAtMost(fullDisk.removeContainers(hog.pod), POD_CLEANUP_TIMEOUT, context.clock);
     } else {
       const why = { message: hog.message, disruption: true };
-      this.#evict(hog.pod, why, IMMEDIATE_GRACE_SECONDS, shortage.signal);
+      if (!this.#evict(hog.pod, why, IMMEDIATE_GRACE_SECONDS, shortage.signal)) return;
+      this.#repeats.record(hog.pod, startedAt);
+      this.#setConditions(this.#conditions, startedAt);
     }
   }
 
