@@ -58,7 +58,7 @@ const rows: [line: string, code: number, says: RegExp][] = [
   ["load docker-image app", 2, /did you mean 'kubun image load'\?/],
   ["up dev", 2, /unexpected argument "dev" \(did you mean --name dev\?\)/],
   ["help", 0, /^kubun .*kubun up --name dev --detach\n/],
-  ["help --all", 0, /\nInternal commands:\n/],
+  ["help --all", 0, /\nClusters of several machines:\n/],
   ["node add", 2, /unknown command "node add"; did you mean 'kubun up --name NAME --nodes N'\?/],
   ["up -d", 2, /unknown shorthand flag: -d \(did you mean --detach\?\)/],
   ["frobnicate", 2, /unknown command "frobnicate"; 'kubun help --all' lists the commands/],

@@ -50,3 +50,8 @@ test("the flags of the examples come first, and a long example stays one shell c
   expect(help).toMatch(/Common flags:\n +--name NAME .*--detach .*\nOther flags:\n.*--pod-cidr/s);
   expect(help).toContain("  kubun up --name dev --detach --nodes 3 \\\n    --network calico\n");
 });
+
+test("help --all has no internal command", () => {
+  expect(fullOverview(80)).toContain("\n  rotate ");
+  expect(fullOverview(80)).not.toMatch(/Internal|\n {2}stop-pods /);
+});

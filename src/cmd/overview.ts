@@ -18,6 +18,9 @@ const everydayNames = [
   "doctor",
 ];
 
+/** Without the internal commands, which only kubun itself runs. */
+const listed = commandGroups.filter((group) => group.label !== undefined);
+
 const firstWord = ({ name }: CommandEntry): string => displayName(name).split(" ")[0]!;
 
 /** Joins the words with commas, and truncates the list with "..." if it exceeds `width`. */
@@ -29,7 +32,6 @@ function shortened(words: readonly string[], width: number): string {
 /** The everyday commands, and a line for each group. It fits a terminal of 80 by 24. */
 export function shortOverview(width: number): string {
   const everyday = everydayNames.map((name) => commands.find((row) => row.name === name)!);
-  const listed = commandGroups.filter((group) => group.label !== undefined);
   const left = Math.max(...listed.map(({ label }) => label!.length)) + 2;
   const lines = listed.map(({ label, rows }) => {
     const words = new Set(rows.filter((row) => !everyday.includes(row)).map(firstWord));
@@ -49,7 +51,7 @@ export function shortOverview(width: number): string {
 /** Every command of these groups, with its summary. */
 export function fullOverview(
   width: number,
-  shown: readonly { title: string; rows: readonly CommandEntry[] }[] = commandGroups,
+  shown: readonly { title: string; rows: readonly CommandEntry[] }[] = listed,
 ): string {
   const all = shown.flatMap(({ rows }) => rows);
   const lists = shown.map(({ title, rows }) => section(title, commandLines(rows, width, all)));

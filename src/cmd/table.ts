@@ -9,7 +9,7 @@ const isUp = ({ name }: CommandEntry) => name === "up";
 interface Group {
   readonly title: string;
   /**
-   * The title in the short help. A group without a label is internal, and is hidden from the short
+   * The title in the short help. A group without a label is internal, and is hidden from all
    * help and shell completion.
    */
   readonly label?: string;

@@ -113,12 +113,14 @@ function flagLines(
   });
 }
 
-/** The common flags are those that the examples use, in their order. */
-function flagSections({ flags, examples = [] }: AnyCommand, width: number): string {
+/** The common flags are the `everydayFlags`, or else those that the examples use, in their order. */
+function flagSections({ flags, examples = [], everydayFlags }: AnyCommand, width: number): string {
   const all = Object.entries(flags).filter(([, flag]) => !flag.hidden);
-  const used = examples.flatMap(([call]) =>
-    [...call.matchAll(/ --?([\w-]+)/g)].map(([, flagName]) => flagName),
-  );
+  const used = everydayFlags
+    ? Object.keys(everydayFlags)
+    : examples.flatMap(([call]) =>
+        [...call.matchAll(/ --?([\w-]+)/g)].map(([, flagName]) => flagName),
+      );
   const common = new Set(
     used.flatMap((flagName) =>
       all.filter(([name, { short }]) => name === flagName || short === flagName),
