@@ -19,9 +19,9 @@ export const entries: readonly string[] = ["main.ts", ...threadFiles].map((file)
  * code together, so fewer pages of the executable are read. An outdated file only makes the saving
  * smaller.
  */
-export const bytecodeOrderFile: string = sourceFile("cmd/executable/bytecode.order");
+export const bytecodeOrderFile: string = sourceFile("../release/profiles/bytecode.order");
 /** The same for the native build, written by scripts/bundles/native-order.ts. */
-export const nativeOrderFile: string = sourceFile("cmd/executable/native.order");
+export const nativeOrderFile: string = sourceFile("../release/profiles/native.order");
 
 export const buildFlags: Readonly<Record<Build, readonly string[]>> = {
   native: [

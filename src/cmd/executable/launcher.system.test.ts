@@ -62,6 +62,7 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
       "bin",
       "src/platform",
       "src/cmd/executable",
+      "release/profiles",
       "scripts/build.ts",
       "scripts/bundles/executable.ts",
     ])
