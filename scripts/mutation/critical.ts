@@ -244,18 +244,15 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   pruning: {
     files: [
-      "src/backup/ages.ts",
       "src/backup/location.ts",
       "src/backup/named-file.ts",
       "src/backup/prune.ts",
       "src/backup/retention.ts",
     ],
     tests: [
-      "src/backup/ages",
       "src/backup/location",
       "src/backup/named-file",
       "src/backup/prune",
-      "src/backup/retention",
     ],
   },
   parts: {

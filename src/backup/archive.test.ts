@@ -118,7 +118,7 @@ test("frames that are compressed at once do not share a buffer", async () => {
 });
 
 const volumes = (length: number): IndexPart[] =>
-  Array.from({ length }, (_, size) => ({ type: "volume", name: `pvc-${size}`.repeat(20), size }));
+  Array.from({ length }, (_, i) => ({ type: "volume", name: `pvc-${i}`.repeat(20) }));
 
 /** Also returns the number of reads of the file's end. */
 async function outlineOf(file: Buffer) {

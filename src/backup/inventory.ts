@@ -111,9 +111,7 @@ export class Survey {
 
   /** @param sources what will be read on this machine */
   volumes(sources: MachineSources): Inventory & { lost: string[] } {
-    const held = new Set(
-      sources.flatMap(([, each]) => each.flatMap(({ volumes }) => volumes.map(({ name }) => name))),
-    );
+    const held = new Set(sources.flatMap(([, each]) => each.flatMap(({ volumes }) => volumes)));
     const ownNodes = nodeNames(this.#cluster);
     const namesOf = (path: string): string[] =>
       this.#cluster.isolateNodes ? ownNodes.map((node) => hostPathName(node, path)) : [];

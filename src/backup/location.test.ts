@@ -73,7 +73,7 @@ test.each(["my notes of the day", "x", "kubunbak, truncated"])(
   async (text) => {
     expect(await backUpOver(text)).toEqual({
       files: [aBackup, text],
-      notes: [expect.stringMatching(/file was not a backup.* kept as .*file\.replaced-\d+/)],
+      notes: [expect.stringMatching(/file was no readable backup.* kept as .*file\.replaced-\d+/)],
     });
   },
 );

@@ -31,16 +31,6 @@ import { backupName, withoutTime } from "./names.ts";
 import { Bucket } from "./s3/bucket.ts";
 import { S3Error } from "./s3/replies.ts";
 
-/** How an earlier file and a new one of the same name are both kept. */
-export interface Clash {
-  /** The name that the earlier file gets. With `new`, it is only temporary. */
-  old: string;
-  /** The name that the new file gets instead. */
-  new?: string;
-}
-
-type Decide = () => Promise<Clash | undefined>;
-
 export interface BackupLocation {
   /** Returns the path or URL of a file at this location. */
   displayPath(name: string): string;
@@ -54,8 +44,18 @@ export interface BackupLocation {
   head(name: string, length: number): Promise<Buffer | undefined>;
   /** The last bytes of a file, or all of a shorter one. */
   tail(name: string, length: number): Promise<Buffer>;
-  /** Like `write`. `decide` is asked after the content has ended, and may keep the earlier file. */
-  replace(name: string, content: AsyncIterable<Uint8Array>, decide: Decide): Promise<void>;
+  /**
+   * Like `write`, but returns the name that the file has got.
+   * @param content may be called again if `finalName` returns another name
+   * @param finalName is asked once the content has ended
+   */
+  replace(
+    name: string,
+    content: () => AsyncIterable<Uint8Array>,
+    finalName: () => Promise<string>,
+  ): Promise<string>;
+  /** Gives another name to a file that is about to be replaced. It may keep the first too. */
+  keepAs(name: string, other: string): Promise<void>;
   list(): Promise<string[]>;
   delete(name: string): Promise<void>;
 }
@@ -118,12 +118,15 @@ function directory(dir: string): BackupLocation {
         throw errorWithCode(`${path} exists`, "PreconditionFailed");
       await writeFile(path, content);
     },
-    replace: (name, content, decide) =>
-      writeFile(join(dir, name), content, async () => {
-        const clash = await decide();
-        if (clash && !clash.new) renameSync(join(dir, name), join(dir, clash.old));
-        return join(dir, clash?.new ?? name);
-      }),
+    async replace(name, content, finalName) {
+      let chosen = name;
+      await writeFile(join(dir, name), content(), async () => {
+        chosen = await finalName();
+        return join(dir, chosen);
+      });
+      return chosen;
+    },
+    keepAs: async (name, other) => renameSync(join(dir, name), join(dir, other)),
     read: (name) => createReadStream(join(dir, name), { highWaterMark: 2 ** 20 }),
     async head(name, length) {
       // Reading a FIFO would block, and `write` refuses it.
@@ -174,19 +177,22 @@ export function s3Location(bucket: Bucket, prefix: string): BackupLocation {
     },
     tail: (name, length) => bucket.tail(prefix + name, length).catch(explain(name)),
     // S3 cannot rename, and an upload's key is chosen before its first part.
-    async replace(name, content, decide) {
-      const copy = (from: string, to: string): Promise<void> => this.write(to, this.read(from));
-      let clash: Clash | undefined;
-      async function* thenSetAside(): AsyncGenerator<Uint8Array> {
-        yield* content;
-        clash = await decide();
-        if (clash) await copy(name, clash.old);
+    async replace(name, content, finalName) {
+      let chosen = name;
+      async function* unlessRenamed(): AsyncGenerator<Uint8Array> {
+        yield* content();
+        chosen = await finalName();
+        if (chosen !== name) throw new Error("the upload has the wrong key");
       }
-      await this.write(name, thenSetAside());
-      if (!clash?.new) return;
-      await copy(name, clash.new);
-      await copy(clash.old, name);
-      await this.delete(clash.old);
+      await this.write(name, unlessRenamed()).catch((error: unknown) => {
+        if (chosen === name) throw error;
+        return this.write(chosen, content());
+      });
+      return chosen;
+    },
+    async keepAs(name, other) {
+      const isUnseen = !(await this.head(other, 1));
+      await this.write(other, this.read(name), isUnseen);
     },
     list: async () =>
       (await bucket.list(prefix).catch(explain(""))).map((key) => key.slice(prefix.length)),

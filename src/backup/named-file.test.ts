@@ -1,13 +1,11 @@
 import { afterAll, describe, expect, setSystemTime, test } from "bun:test";
 import { lstatSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import type { Ages } from "./ages.ts";
 import { encodeArchive, readOutline } from "./archive.ts";
 import { contentsOf } from "./contents.ts";
 import { type BackupLocation, openLocation, s3Location } from "./location.ts";
-import { readFamily, writeNamedBackup } from "./named-file.ts";
+import { writeNamedBackup } from "./named-file.ts";
 import { headerOf } from "./read-state.ts";
-import { historyOf } from "./retention.ts";
 import { Bucket } from "./s3/bucket.ts";
 import { MockS3 } from "./s3/testing.ts";
 import type { BackupPart, IndexPart } from "./state.ts";
@@ -20,33 +18,20 @@ afterAll(async () => {
   await s3[Symbol.asyncDispose]();
 });
 
-/**
- * SIZE of the one volume, SIZE@BIRTH, "missing", "no image" with an empty volume, "bare" without
- * volumes, or another cluster's #ID.
- */
-type Step = number | string;
+/** "whole", "missing" for a volume, "no image", "bare" without volumes, or another cluster's #ID. */
+type Step = string;
 
 let time = Date.UTC(2030, 0);
 
 async function backUp(location: BackupLocation, step: Step, version: number, name = "f") {
   time += 1000;
   setSystemTime(time);
-  const [size, born = 0] = String(step)
-    .split("@")
-    .map((each) => Number(each) || 0);
-  const ages: Ages = { unit: 1, last: born, bytes: [[born, size!]] };
-  const id = String(step).startsWith("#") ? String(step) : settings.id;
+  const id = step.startsWith("#") ? step : settings.id;
   const header = { ...headerOf({ ...settings, id }, step !== "bare"), localImages: [`${version}`] };
-  const own = (await readFamily(location, name)).filter((each) => each.header.cluster.id === id);
-  Object.assign(header, historyOf(own, 1));
-  if (header.hasVolumes) header.volumes = { held: ["v"], absent: [], lost: [] };
-  const part: IndexPart =
-    step === "missing"
-      ? { type: "missing", name: "v", why: "" }
-      : { type: "volume", name: "v", size: size!, ages };
-  const index: IndexPart[] = header.hasVolumes ? [part] : [];
+  const index: IndexPart[] = [];
+  if (step === "missing") index.push({ type: "missing", name: "v", why: "" });
   if (step === "no image") index.push({ type: "missing images", names: ["x:1"], why: "" });
-  const content = encodeArchive(stream<BackupPart>(header, ...index));
+  const content = () => encodeArchive(stream<BackupPart>(header, ...index));
   const contents = () => contentsOf({ header, index });
   const notes: string[] = [];
   const backup = { clusterId: id, content, contents };
@@ -71,46 +56,59 @@ describe.each([
   ["a directory", inDirectory],
   ["S3", () => s3Location(new Bucket("backups", s3.settings), `${time}/`)],
 ])("a named backup in %s", (_, open) => {
-  test.each<[string, Step[], string]>([
-    ["replaces one with less than twice its data", [0, 100, 51], "f=3"],
-    ["leaves the good one if it fails", [100, "missing", "missing"], "f=1 f.incomplete=3"],
-    ["leaves one with more data if an image is missing", [100, "no image"], "f=1 f.incomplete=2"],
-    ["replaces both once it succeeds", [100, "missing", 100], "f=3"],
-    ["replaces an incomplete one", ["missing", "missing"], "f=2"],
-    ["keeps the last one before a volume was emptied", [100, 100, 0, 0], "f=4 f.replaced=2"],
+  test.each<[string, string, string]>([
+    ["keeps the one that it replaces", "whole whole whole", "f=3 f.previous=2"],
     [
-      "keeps one with twice its data, also after new growth",
-      [100, 50, 100, 900],
-      "f=4 f.replaced=1",
+      "replaces neither of them if it is incomplete",
+      "whole whole missing missing",
+      "f=2 f.incomplete=4 f.previous=1",
     ],
-    ["keeps one whose files were replaced", [100, "900@1", "900@1"], "f=3 f.replaced=1"],
-    ["keeps one with volumes", [100, "bare", "bare"], "f=3 f.replaced=1"],
-    ["replaces one without volumes", ["bare", 100], "f=2"],
-    ["keeps one of each other cluster", [100, "#b", 100, "#b", 100], "f=5 f.replaced=4"],
+    ["leaves one with volumes", "whole bare bare", "f=1 f.incomplete=3"],
+    ["replaces one that is incomplete too", "missing missing", "f=2 f.previous=1"],
+    ["replaces one without volumes", "bare bare whole", "f=3 f.previous=2"],
+    ["keeps another cluster's", "whole #b", "f=2 f.replaced=1"],
+    [
+      "keeps another cluster's beside it",
+      "#b #b whole whole",
+      "f=4 f.previous=3 f.replaced=2 f.replaced=1",
+    ],
+    [
+      "keeps another cluster's incomplete one",
+      "whole missing #b #b #b",
+      "f=5 f.incomplete=2 f.previous=4 f.replaced=1",
+    ],
   ])("%s", async (_, steps, files) => {
-    expect(await filesAfter(open(), steps)).toBe(files);
+    expect(await filesAfter(open(), steps.split(" "))).toBe(files);
+  });
+
+  test("that lacks an image leaves the complete one", async () => {
+    expect(await filesAfter(open(), ["whole", "no image"])).toBe("f=1 f.incomplete=2");
+  });
+
+  test("does not displace a complete predecessor by one without volumes", async () => {
+    const location = open();
+    await filesAfter(location, ["whole", "whole"]);
+    await location.delete("f");
+    await backUp(location, "bare", 3);
+    await backUp(location, "bare", 4);
+    expect(await filesAfter(location, [])).toBe("f=4 f.previous=1");
   });
 });
 
-test("of many earlier states, the first, the largest and the last three are kept", async () => {
-  const steps = [20, 30, 90, 30, 30, 30, 30, 30].map((size, i) => `${size}@${i}`);
-  expect((await filesAfter(inDirectory(), steps)).match(/\d/g)!.join("")).toBe("813567");
-});
-
-test("a name that has the backups of too many clusters is refused, except to those", async () => {
+test("a name with too many files beside it is refused to another cluster", async () => {
   const location = inDirectory();
   for (let i = 0; i <= 10; i++) await backUp(location, `#${i}`, i);
-  await expect(backUp(location, "#new", 0)).rejects.toThrow("backups of 11 other clusters");
-  await backUp(location, "#3", 0);
-  expect(await location.list()).toHaveLength(11);
+  await expect(backUp(location, "#new", 0)).rejects.toThrow("10 files are already kept");
+  await backUp(location, "#10", 0);
+  expect(await location.list()).toHaveLength(12);
 });
 
 test("a link stays, and copies are kept beside the file behind it", async () => {
   const [near, far] = [temporary(), temporary()];
-  await backUp(openLocation(far, undefined).location, 100, 1);
+  await backUp(openLocation(far, undefined).location, "whole", 1);
   symlinkSync(join(far, "f"), join(near, "link"));
   const { location, name } = openLocation(join(near, "link"), undefined, true);
-  await backUp(location, 0, 2, name);
+  await backUp(location, "whole", 2, name);
   expect([lstatSync(join(near, "link")).isSymbolicLink(), readdirSync(far).length]).toEqual([
     true,
     2,
@@ -118,17 +116,11 @@ test("a link stays, and copies are kept beside the file behind it", async () => 
 });
 
 test.each<[Step[], RegExp, RegExp]>([
-  [[100], /^f$/, /^$/],
-  [[100, 100], /^f$/, /^$/],
-  [
-    [100, 0],
-    /^f$/,
-    /f was the last backup that has the volume v from before .* kept as .*f\.replaced-/,
-  ],
-  [[100, "bare"], /^f$/, /f had parts that the new backup lacks/],
-  [[100, "#b"], /^f$/, /f was another cluster's backup/],
-  [[100, "missing"], /^f\.incomplete-\d+$/, /f is unchanged, because the new backup is incomplete/],
-  [[100, "missing", 100], /^f$/, /^Deleted .*f\.incomplete-\d+, which the new backup replaces\.$/],
+  [["whole"], /^f$/, /^$/],
+  [["whole", "whole"], /^f$/, /^The backup from 2030-\S+ is kept as \S+f\.previous\.$/],
+  [["whole", "#b"], /^f$/, /f was no readable backup of this cluster.* kept as \S+f\.replaced-/],
+  [["whole", "missing"], /^f\.incomplete$/, /f is unchanged, because the new backup lacks/],
+  [["#b", "whole", "whole"], /^f$/, /until you delete them: \S+f\.replaced-\d+$/],
 ])("after the backups %j, the user learns where each one is", async (steps, name, message) => {
   const location = inDirectory();
   for (const step of steps.slice(0, -1)) await backUp(location, step, 0);
@@ -142,17 +134,10 @@ test("a file that is no backup is set aside, even for an incomplete one, and nev
   await location.write("f", stream(bytes("a letter")));
   expect(await backUp(location, "missing", 1)).toEqual({
     written: "f",
-    notes: [expect.stringContaining("was not a backup that can be read")],
+    notes: [expect.stringContaining("was no readable backup")],
   });
-  await backUp(location, 100, 2);
-  expect(await location.list()).toHaveLength(2);
-});
-
-test("the backups of similar names are left alone", async () => {
-  const location = inDirectory();
-  const names = ["a.b", "a.b.old", "a.b.replaced-1.old", "axb.replaced-1", "xa.b.replaced-1"];
-  for (const name of [...names, "a.b"]) await backUp(location, 100, 1, name);
-  expect((await location.list()).sort()).toEqual(names);
+  await backUp(location, "whole", 2);
+  expect(await location.list()).toHaveLength(3);
 });
 
 describe("with credentials that cannot read", () => {
@@ -185,11 +170,4 @@ describe("with credentials that cannot read", () => {
     const full = () => Promise.reject(new Error("no space"));
     await expect(write({ ...inDirectory(), head, write: full })).rejects.toThrow("no space");
   });
-});
-
-test("backups are ordered by when they were taken, whatever their names", async () => {
-  const location = inDirectory();
-  const names = ["f", "f.replaced-2", "f.replaced-1"];
-  for (const name of names) await backUp(location, 100, 1, name);
-  expect((await readFamily(location, "f")).map(({ name }) => name)).toEqual(names.toReversed());
 });

@@ -1,36 +1,21 @@
-// Writes a backup to a file that the user has named. The file's earlier content is replaced only by
-// a backup that holds no less. Otherwise one of the two gets a suffix, rather than a refusal, because
-// scripts rely on the command's success. Such backups are pruned like those of a directory.
+// Writes a backup to a file that the user has named. What it must not replace gets a suffix, or the
+// new backup does, rather than a refusal, because scripts rely on the command's success.
 import { UsageError } from "../api/options/usage-error.ts";
 import { errorCode } from "../platform/errors.ts";
 import type { Contents } from "./contents.ts";
-import { type BackupLocation, type Clash, listIfAllowed } from "./location.ts";
+import { type BackupLocation, listIfAllowed } from "./location.ts";
 import { readAllStored } from "./prune.ts";
-import { hasAllParts, type Stored, selectObsolete } from "./retention.ts";
+import { mayReplace } from "./retention.ts";
 
-/** Nothing but the user deletes another cluster's backup, so this bounds their number. */
-const MAX_OTHER_CLUSTERS = 10;
+/** Nothing but the user deletes a file that was set aside, so this bounds their number. */
+const MAX_SET_ASIDE = 10;
 
 export interface NewBackup {
   clusterId: string;
-  content: AsyncIterable<Uint8Array>;
+  /** Takes the backup. */
+  content(): AsyncIterable<Uint8Array>;
   /** Is called after the content has ended. */
   contents(): Contents;
-}
-
-/** The backups at a name and beside it, newest first. */
-export async function readFamily(location: BackupLocation, name: string): Promise<Stored[]> {
-  const isBeside = new RegExp(`^${RegExp.escape(name)}\\.(replaced|incomplete)-\\d+$`);
-  const beside = (await listIfAllowed(location)).filter((each) => isBeside.test(each));
-  const isEmpty = (await location.head(name, 1))?.length === 0;
-  const all = await readAllStored(location, isEmpty ? beside : [name, ...beside]);
-  return all.sort((a, b) => b.header.takenAt.localeCompare(a.header.takenAt));
-}
-
-function describeKept(old: Stored | undefined, newest: Contents, reason: string | undefined) {
-  if (!old) return "was not a backup that can be read";
-  if (old.header.cluster.id !== newest.header.cluster.id) return "was another cluster's backup";
-  return reason ? `was the last backup that ${reason}` : "had parts that the new backup lacks";
 }
 
 /** Writes a file that this user may not read, provided that there is none yet. */
@@ -49,12 +34,17 @@ async function writeUnseen(
   });
 }
 
-async function checkFewClusters(location: BackupLocation, name: string, own: string) {
-  const ids = new Set((await readFamily(location, name)).map(({ header }) => header.cluster.id));
-  if (!ids.has(own) && ids.size > MAX_OTHER_CLUSTERS)
-    throw new UsageError(
-      `${location.displayPath(name)} and its copies (.replaced-TIME) hold the backups of ${ids.size} other clusters: delete those that you do not need, or choose another name`,
-    );
+/** A backup of this cluster, a "foreign" file, or nothing. An empty file is nothing. */
+async function occupantOf(
+  location: BackupLocation,
+  name: string,
+  clusterId: string,
+): Promise<Contents | "foreign" | undefined> {
+  const head = await location.head(name, 1);
+  if (!head) return (await listIfAllowed(location)).includes(name) ? "foreign" : undefined;
+  if (head.length === 0) return undefined;
+  const [stored] = await readAllStored(location, [name]);
+  return stored?.header.cluster.id === clusterId ? stored : "foreign";
 }
 
 /** Returns the name that the new backup has got. */
@@ -65,35 +55,43 @@ export async function writeNamedBackup(
   note: (line: string) => void,
 ): Promise<string> {
   if (!(await location.head(name, 1))) {
-    await writeUnseen(location, name, content);
+    await writeUnseen(location, name, content());
     return name;
   }
-  await checkFewClusters(location, name, clusterId);
-  const path = location.displayPath(name);
-  let obsolete: string[] = [];
-  let clash: Clash | undefined;
-  let message = "";
-  await location.replace(name, content, async () => {
-    const newest = contents();
-    const family = await readFamily(location, name);
-    const own = family.filter(({ header }) => header.cluster.id === clusterId);
-    const selection = selectObsolete(newest, own, 1, hasAllParts);
-    obsolete = selection.obsolete.filter((each) => each !== name);
-    if (selection.obsolete.includes(name) || (await location.head(name, 1))?.length === 0) return;
-    const old = family.find((each) => each.name === name);
-    const time = Date.now();
-    clash = { old: `${name}.replaced-${time}` };
-    message = `${path} ${describeKept(old, newest, selection.spared.get(name))}, so it is kept as ${location.displayPath(clash.old)}.`;
-    if (old && newest.missing.size + newest.missingImages.size > 0) {
-      clash.new = `${name}.incomplete-${time}`;
-      message = `${path} is unchanged, because the new backup is incomplete.`;
-    }
-    return clash;
-  });
-  if (clash) note(message);
-  for (const each of obsolete) {
-    await location.delete(each);
-    note(`Deleted ${location.displayPath(each)}, which the new backup replaces.`);
+  const path = location.displayPath;
+  const occupant = (file: string) => occupantOf(location, file, clusterId);
+  const isSetAside = new RegExp(`^${RegExp.escape(name)}\\.(replaced|incomplete)-\\d+$`);
+  const kept = (await listIfAllowed(location)).filter((each) => isSetAside.test(each)).sort();
+  if (kept.length >= MAX_SET_ASIDE && (await occupant(name)) === "foreign")
+    throw new UsageError(
+      `${path(name)} is no backup of this cluster, and ${kept.length} files are already kept beside it (.replaced-TIME): delete those that you do not need, or choose another name`,
+    );
+
+  async function setAside(file: string): Promise<void> {
+    const aside = `${name}.replaced-${Date.now()}`;
+    await location.keepAs(file, aside);
+    note(`${path(file)} was no readable backup of this cluster, so it is kept as ${path(aside)}.`);
   }
-  return clash?.new ?? name;
+
+  async function makeRoom(): Promise<string> {
+    const current = await occupant(name);
+    if (current === "foreign") await setAside(name);
+    if (current === "foreign" || !current) return name;
+    const replaces = mayReplace(contents(), current);
+    const side = `${name}.${replaces ? "previous" : "incomplete"}`;
+    const earlier = await occupant(side);
+    if (earlier === "foreign") await setAside(side);
+    if (!replaces) {
+      note(`${path(name)} is unchanged, because the new backup lacks a part that it has.`);
+      return side;
+    }
+    if (typeof earlier === "object" && !mayReplace(current, earlier)) return name;
+    await location.keepAs(name, side);
+    note(`The backup from ${current.header.takenAt} is kept as ${path(side)}.`);
+    return name;
+  }
+
+  const written = await location.replace(name, content, makeRoom);
+  if (kept.length > 0) note(`These stay until you delete them: ${kept.map(path).join(", ")}`);
+  return written;
 }

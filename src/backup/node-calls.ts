@@ -44,7 +44,7 @@ async function* read(
 ): AsyncGenerator<BackupPart> {
   if ("volumes" in request) {
     const sources = provisionedSources(home, undefined, RESTORED_VOLUMES_DIR).filter(
-      ({ volumes }) => request.volumes.includes(volumes[0]!.name),
+      ({ volumes }) => request.volumes.includes(volumes[0]!),
     );
     return yield* readVolumes(dir, cluster, [[home, sources]]);
   }

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { FORMAT } from "../migrations/format.ts";
 import { encodeArchive } from "./archive.ts";
 import type { BackupLocation } from "./location.ts";
 import { pruneBackups } from "./prune.ts";
@@ -44,14 +43,13 @@ class Backups {
       type: "header",
       cluster,
       takenAt,
+      isPrunable: true,
       hasVolumes: true,
+      hasImages: true,
       ...fields,
     } as BackupHeader;
     const held = fields.volumes?.held ?? [];
-    this.files.set(day, [
-      header,
-      ...held.map((name) => ({ type: "volume" as const, name, size: 1 })),
-    ]);
+    this.files.set(day, [header, ...held.map((name) => ({ type: "volume" as const, name }))]);
     return this;
   }
 
@@ -82,10 +80,10 @@ test("--keep counts backups with and without volumes apart", async () => {
   expect(await remaining(2, {}, bare, bare, {}, {})).toEqual([2, 3, 4, 5]);
 });
 
-test("--keep never deletes the only backup of the images", async () => {
+test("--keep counts backups with and without images apart", async () => {
   const without = { hasImages: false };
-  expect(await remaining(1, {}, without)).toEqual([2]);
-  expect(await remaining(1, without, { hasImages: true }, without)).toEqual([2, 3]);
+  expect(await remaining(1, {}, without, without)).toEqual([1, 3]);
+  expect(await remaining(1, without, { ...without, hasVolumes: false })).toEqual([1, 2]);
 });
 
 const data = { type: "data", offset: 0, bytes: Buffer.alloc(1) } as BackupPart;
@@ -123,69 +121,30 @@ test("--keep deletes nothing unless the new backup is listed", async () => {
   expect(backups.deleted).toEqual([]);
 });
 
-test("--keep says why it keeps the last backup of a volume", async () => {
-  const backups = new Backups()
-    .add(1, { volumes: { held: ["a"], absent: [], lost: [] } })
-    .add(2, { volumes: { held: [], absent: ["a"], lost: [] } });
-  await backups.prune(2, 1);
-  expect(backups.notes).toEqual([
-    `Keeping /backups/${nameOf(1)}, the last backup that has the volume a.`,
-  ]);
+test("incomplete backups displace no complete one, and at most three stay", async () => {
+  const lost = { volumes: { held: [], absent: ["a"], lost: ["a"] } };
+  expect(await remaining(2, {}, {}, lost, lost, lost)).toEqual([1, 2, 4, 5]);
+  expect(await remaining(9, {}, lost, lost, lost, lost, {})).toEqual([1, 3, 4, 5, 6]);
+  expect(await remaining(2, {}, {}, lost, {})).toEqual([2, 3, 4]);
 });
 
-test("--keep keeps the backups of a lost volume, until it is back or deleted", async () => {
-  const whole = { volumes: { held: ["a", "b"], absent: ["nfs"], lost: [] } };
-  const lost = { volumes: { held: ["b"], absent: ["a", "nfs"], lost: ["a"] } };
-  const deleted = { volumes: { held: ["b"], absent: ["nfs"], lost: [] } };
-  const released = { volumes: { ...lost.volumes, lost: [] } };
-  expect(await remaining(2, whole, whole, lost, lost, lost)).toEqual([1, 2, 4, 5]);
-  expect(
-    await remaining(1, whole, { volumes: { ...lost.volumes, absent: [], lost: ["new", "a"] } }),
-  ).toEqual([1, 2]);
-  expect(await remaining(1, {}, lost, lost)).toEqual([1, 3]);
-  expect(await remaining(2, whole, whole, released, released, released)).toEqual([2, 4, 5]);
-  expect(await remaining(1, whole, lost, whole)).toEqual([3]);
-  expect(await remaining(1, whole, lost, deleted)).toEqual([1, 2, 3]);
-});
-
-test("--keep keeps the last backup before each deletion, for 14 days from the next", async () => {
-  const on = (day: number, namespaces: string, ...held: string[]): Partial<BackupHeader> => ({
-    takenAt: new Date(Date.UTC(2030, 0, day)).toISOString(),
-    namespaceUids: [...namespaces].map((name) => [name.toLowerCase(), name]),
-    volumes: { held, absent: [], lost: [] },
+test("--keep does not look at volumes or namespaces", async () => {
+  const withOwn = (name: string): Partial<BackupHeader> => ({
+    namespaceUids: [[name, name]],
+    volumes: { held: [name], absent: [], lost: [] },
   });
-  expect(await remaining(1, on(1, "ab"), on(2, "ab"), on(3, "a"), on(16, "a"))).toEqual([2, 4]);
-  expect(await remaining(1, on(1, "a", "v"), on(40, "a"), on(53, "a"))).toEqual([1, 3]);
-  expect(await remaining(1, on(1, "ab", "v"), on(2, "a"), on(16, "a"))).toEqual([3]);
-  expect(await remaining(1, on(1, "ab", "v"), on(2, "a"), on(3, "ab", "v"))).toEqual([3]);
-  // A capital stands for another namespace of the same name.
-  expect(await remaining(1, on(1, "a"), on(2, "A"), on(3, "A"))).toEqual([1, 3]);
-  expect(await remaining(1, ...[..."abcde"].map((name) => on(1, name)))).toEqual([1, 2, 3, 4, 5]);
+  expect(await remaining(2, ...[..."abcde"].map(withOwn))).toEqual([4, 5]);
 });
 
-test("--keep keeps the last backup that the kubun before an upgrade can restore", async () => {
-  const by = (version: string, format: number, hasImages?: boolean) =>
-    ({
-      version,
-      cluster: { ...cluster, format },
-      hasImages,
-      volumes: { held: [], absent: [], lost: [] },
-    }) as unknown as Partial<BackupHeader>;
-  const old = by("1.0.0", FORMAT - 1);
-  const unconverted = by("2.0.0", FORMAT - 1, true);
-  const current = by("2.0.0", FORMAT, true);
-  expect(await remaining(1, old, old, current, current)).toEqual([2, 4]);
-  expect(await remaining(1, old, unconverted, unconverted, current)).toEqual([1, 4]);
-  expect(await remaining(1, old, by("1.1.0", FORMAT - 1), current)).toEqual([1, 2, 3]);
-  expect(await remaining(1, old, current, by("2.0.1", FORMAT, true))).toEqual([1, 3]);
+test("--keep leaves another cluster's backup that has this one's name", async () => {
+  const other = { cluster: { id: "0000000b" } } as Partial<BackupHeader>;
+  expect(await new Backups().add(1, other).add(2).prune(2, 1)).toEqual([1, 2]);
 });
 
-test.each([
-  ["docker.io/library/x:1", "docker.io/library/x:1"],
-  ["0123456789ab", "sha256:0123456789abcdef"],
-  ["localhost:5000/x:1@sha256:01", "localhost:5000/x@sha256:01"],
-])("--keep keeps the last backup of the image that a workload calls %s", async (name, held) => {
-  const whole = { images: { held: ["other", held], absent: ["pulled"] } };
-  const lacking = { images: { held: [], absent: ["pulled", name] } };
-  expect(await remaining(2, whole, whole, lacking, lacking, lacking)).toEqual([2, 4, 5]);
+test("--keep deletes no backup of an earlier release, and names those beyond the count", async () => {
+  const earlier = { isPrunable: undefined };
+  const backups = new Backups().add(1, earlier).add(2, earlier);
+  expect(await backups.add(3).prune(3, 2)).toEqual([1, 2, 3]);
+  expect(backups.notes).toEqual([expect.stringMatching(`delete them: /backups/${nameOf(1)}$`)]);
+  expect(await backups.add(4).add(5).prune(5, 2)).toEqual([1, 2, 4, 5]);
 });

@@ -6,7 +6,7 @@ import { readOutline } from "./archive.ts";
 import { contentsOf } from "./contents.ts";
 import { type BackupLocation, isMissing } from "./location.ts";
 import { abandonedPartials, newestFirst } from "./names.ts";
-import { hasSameParts, type Stored, selectObsolete } from "./retention.ts";
+import { type Stored, surplusOf } from "./retention.ts";
 
 async function readStored(location: BackupLocation, name: string): Promise<Stored> {
   const tail = (length: number): Promise<Buffer> => location.tail(name, length);
@@ -36,22 +36,9 @@ export async function readAllStored(
   return all;
 }
 
-/** A cluster's backups in a directory, newest first. */
-export const readSeries = (
-  location: BackupLocation,
-  names: readonly string[],
-  { id }: Pick<ClusterFile, "id">,
-  onUnreadable?: (error: Error) => void,
-): Promise<Stored[]> =>
-  readAllStored(
-    location,
-    newestFirst(names, id).map(({ name }) => name),
-    onUnreadable,
-  );
-
 /**
- * Deletes a cluster's oldest backups, so that `keep` remain that have the same parts as `newest`.
- * retention.ts has the rules. One that cannot be read is neither counted nor deleted.
+ * Deletes a cluster's backups beyond the count. retention.ts has the rules. One that cannot be read
+ * is neither counted nor deleted.
  *
  * @throws before it deletes anything, unless the location lists `newest` and can read it
  */
@@ -68,15 +55,19 @@ export async function pruneBackups(
       `${location.displayPath(newest)} is missing after it was written, so no older backup was deleted`,
     );
   const contents = await readStored(location, newest);
-  const others = await readSeries(
+  const others = await readAllStored(
     location,
-    names.filter((name) => name !== newest),
-    cluster,
+    newestFirst(names, cluster.id).flatMap(({ name }) => (name === newest ? [] : name)),
     ({ message }) => note(`Keeping a backup that cannot be read: ${message}`),
   );
-  const { obsolete, spared } = selectObsolete(contents, others, keep, hasSameParts);
-  for (const [name, reason] of spared)
-    note(`Keeping ${location.displayPath(name)}, the last backup that ${reason}.`);
+  const own = others.filter(({ header }) => header.cluster.id === cluster.id);
+  const prunable = own.filter(({ header }) => header.isPrunable);
+  const obsolete = surplusOf(contents, prunable, keep).map(({ name }) => name);
+  const spared = own.slice(keep - 1).filter(({ header }) => !header.isPrunable);
+  if (spared.length > 0)
+    note(
+      `These are from an earlier release, and stay until you delete them: ${spared.map(({ name }) => location.displayPath(name)).join(", ")}`,
+    );
   // The oldest goes first, so a failure leaves no gap.
   for (const name of [...abandonedPartials(names, cluster, newest), ...obsolete])
     await location.delete(name);

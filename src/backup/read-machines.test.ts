@@ -4,7 +4,7 @@ import { type BackupPart, entryOf } from "./state.ts";
 
 describe("a node's answer", () => {
   const request = { volumes: ["a", "b"] };
-  const file = { kind: "file", size: 0 } as const;
+  const file = { kind: "file" } as const;
   const link = (target: string) =>
     entryOf("restored-volumes/a/link", { kind: "hardlink", target: Buffer.from(target) });
 

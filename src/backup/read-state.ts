@@ -25,21 +25,13 @@ import { readOtherMachines } from "./read-machines.ts";
 import { TreeReader } from "./read-tree.ts";
 import { findSources, readVolumeNames, readVolumes } from "./read-volumes.ts";
 import { Spool } from "./spool.ts";
-import {
-  type BackupHeader,
-  type BackupPart,
-  type FilePart,
-  type History,
-  isIncludedInBackup,
-} from "./state.ts";
+import { type BackupHeader, type BackupPart, type FilePart, isIncludedInBackup } from "./state.ts";
 
 export interface ReadOptions {
   /** Include the contents of the provisioned volumes, and of isolated nodes' hostPath volumes. */
   volumes: boolean;
   /** Include the images that users have added to the nodes or pushed to the cluster's registry. */
   images: boolean;
-  /** For the header. */
-  history?: History;
   /** Receives progress messages for the user. */
   note(line: string): void;
 }
@@ -49,6 +41,7 @@ export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): BackupHeade
   version: VERSION,
   takenAt: new Date().toISOString(),
   cluster,
+  isPrunable: true,
   hasVolumes,
 });
 
@@ -96,7 +89,7 @@ export function checkNotDeleted(dir: DataDir, { id }: ClusterFile): void {
 export async function* readState(
   dir: DataDir,
   cluster: ClusterFile,
-  { volumes, images, history, note }: ReadOptions,
+  { volumes, images, note }: ReadOptions,
   checkObjects?: (batches: Iterable<ObjectBatch>) => Promise<void>,
 ): AsyncGenerator<BackupPart> {
   const header = headerOf(cluster, volumes);
@@ -127,7 +120,6 @@ export async function* readState(
     hasImages: images,
     localImages: local?.names,
     namespaceUids: survey.namespaceUids,
-    ...history,
     ...inventory,
   };
   yield* batches.read();

@@ -132,8 +132,6 @@ export interface TreeOptions<Extra> {
     path: Buffer,
     stats: BigIntStats,
   ): Pick<FileEntry & { kind: "file" }, "xattrs" | "precopy"> | undefined;
-  /** Gets each entry, before its content is read. */
-  onEntry?(entry: FileEntry, stats: BigIntStats): void;
   /** Gets the status that a file or directory has once it was read. */
   afterReading?(path: Buffer, stats: BigIntStats): void;
 }
@@ -157,14 +155,12 @@ export class TreeReader<Extra = never> {
   readonly #includes: TreeOptions<Extra>["includes"];
   readonly #readFile: (file: OpenFile) => Iterable<FilePart | Extra>;
   readonly #known: TreeOptions<Extra>["known"];
-  readonly #onEntry: TreeOptions<Extra>["onEntry"];
   readonly #afterReading: TreeOptions<Extra>["afterReading"];
 
-  constructor({ includes, readFile, known, onEntry, afterReading }: TreeOptions<Extra> = {}) {
+  constructor({ includes, readFile, known, afterReading }: TreeOptions<Extra> = {}) {
     this.#includes = includes;
     this.#readFile = readFile ?? copyContent();
     this.#known = known;
-    this.#onEntry = onEntry;
     this.#afterReading = afterReading;
   }
 
@@ -217,7 +213,6 @@ export class TreeReader<Extra = never> {
           size: Number(stats.size),
           ...known,
         };
-        this.#onEntry?.(entry, stats);
         return yield entry;
       }
       if (stats.isFile() || stats.isDirectory()) {
@@ -238,7 +233,6 @@ export class TreeReader<Extra = never> {
           fd,
         ),
       };
-      this.#onEntry?.(entry, stats);
       if (content.kind === "file" && stats.nlink > 1n)
         this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
       if (entry.kind === "file") yield* this.#readFile({ fd: fd!, stats, entry });

@@ -15,7 +15,6 @@ import {
   hostPathSources,
   parentsOf,
   provisionedSources,
-  VolumeMeter,
   type VolumeNamer,
   type VolumeSource,
   waitingSources,
@@ -67,7 +66,7 @@ function* giveUp({ tops, volumes }: VolumeSource, error: unknown): Generator<Vol
       ? `no consistent copy is possible, because a process outside its pods keeps writing to ${error.message}`
       : (error as Error).message;
   for (const path of tops) yield { type: "discard", path };
-  for (const { name } of volumes) yield { type: "missing", name, why };
+  for (const name of volumes) yield { type: "missing", name, why };
 }
 
 /** Reads a source that nothing writes to. */
@@ -76,14 +75,9 @@ export function* readAtRest(
   reflink?: CopyContext["reflink"],
 ): Generator<VolumePart> {
   const { hostPath, path, selection } = source;
-  const meter = new VolumeMeter(source.volumes);
-  const reader = new TreeReader({
-    includes: selection?.includes,
-    readFile: copyContent(reflink),
-    onEntry: meter.add,
-  });
+  const reader = new TreeReader({ includes: selection?.includes, readFile: copyContent(reflink) });
   try {
-    yield* framed(source, reader.read(Buffer.from(hostPath), Buffer.from(path)), meter);
+    yield* framed(source, reader.read(Buffer.from(hostPath), Buffer.from(path)));
   } catch (error) {
     yield* giveUp(source, error);
   }
@@ -98,8 +92,6 @@ class LiveVolumes {
   readonly #sources: ReadonlyMap<string, VolumeSource>;
   readonly #search: WriterSearch;
   readonly #done = new Set<string>();
-  /** Those of each source's last capture. */
-  readonly #meters = new Map<string, VolumeMeter>();
 
   constructor(home: NodeHome, sources: VolumeSource[], context: CopyContext, pauser: Pauser) {
     this.#home = home;
@@ -117,7 +109,7 @@ class LiveVolumes {
       try {
         yield* this.#captureWithRelated(first, copies, held);
         for (const [path, copy] of copies) {
-          yield* framed(this.#sources.get(path)!, copy.changes(), this.#meters.get(path)!);
+          yield* framed(this.#sources.get(path)!, copy.changes());
           this.#done.add(path);
         }
       } catch (error) {
@@ -148,11 +140,7 @@ class LiveVolumes {
       try {
         const findAll = () => this.#search.containers();
         return await this.#pauser.whilePaused(this.#home, writers, findAll, (instant) => {
-          for (const [path, copy] of copies) {
-            const meter = new VolumeMeter(this.#sources.get(path)!.volumes);
-            this.#meters.set(path, meter);
-            copy.capture(instant, meter.add);
-          }
+          for (const copy of copies.values()) copy.capture(instant);
         });
       } catch (error) {
         if (!(error instanceof VolumeChanged) || attempt++ === ATTEMPTS) throw error;

@@ -13,8 +13,7 @@ import { syncFileSystem, TreeWriter } from "./write-tree.ts";
 /** Reads a directory as the volume that `receiveVolume` expects. */
 export async function* partsOfVolume(from: string, directory: string): AsyncGenerator<BackupPart> {
   const path = `${RESTORED_VOLUMES_DIR}/${directory}`;
-  const volumes = [{ name: directory, path }];
-  for (const part of readAtRest({ hostPath: from, path, tops: [path], volumes })) {
+  for (const part of readAtRest({ hostPath: from, path, tops: [path], volumes: [directory] })) {
     if (part.type === "missing") throw new Error(part.why);
     yield part;
   }

@@ -49,7 +49,7 @@ const ignore = (): void => undefined;
 function archive(hasVolumes: boolean, bytes = 0): Promise<Buffer> {
   const noise = createHash("shake256", { outputLength: bytes }).digest();
   const parts = [
-    { type: "header", cluster, hasVolumes },
+    { type: "header", cluster, isPrunable: true, hasVolumes },
     { type: "data", offset: 0, bytes: noise },
   ] as BackupPart[];
   return buffer(encodeArchive(Readable.from(parts)));

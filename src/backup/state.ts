@@ -3,7 +3,6 @@
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { isIncludedIn, NODE_DIR, RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
 import type { ObjectBatch } from "../cluster/model/stored-object.ts";
-import type { Ages } from "./ages.ts";
 
 export interface Inventory {
   /** What the backup has the data of. */
@@ -12,22 +11,16 @@ export interface Inventory {
   absent: string[];
 }
 
-/** What retention.ts knows of the earlier backups beside a new one, by their `takenAt`. */
-export interface History {
-  /** When the next was taken, in milliseconds since the epoch. */
-  succession: Record<string, number>;
-  /** The volumes that had lost its data by then. */
-  losses: Record<string, string[]>;
-}
-
 /** The first part. */
-export interface BackupHeader extends Partial<History> {
+export interface BackupHeader {
   type: "header";
   /** The version of kubun that read the state. */
   version: string;
   /** RFC 3339. */
   takenAt: string;
   cluster: ClusterFile;
+  /** Absent up to 0.11.0, which kept backups beyond the count for their data, and did not mark them. */
+  isPrunable?: true;
   /**
    * Whether the stream includes the contents of volumes. Each volume's top-level directory is
    * always included.
@@ -101,10 +94,6 @@ export interface SavedVolume {
   type: "volume";
   /** That of its PersistentVolume, or NODE:PATH for a hostPath of an isolated node. */
   name: string;
-  /** About the bytes of its files. Zero only if it is empty. */
-  size: number;
-  /** Absent if it has no file, or waits for its node, where its files will be created again. */
-  ages?: Ages | undefined;
 }
 
 /** A volume that belongs in the backup, and could not be read. */

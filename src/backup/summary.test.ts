@@ -22,7 +22,7 @@ async function summaryOf(header: Partial<BackupHeader>, volumes: string[], ...re
 }
 
 const directory = (path: string): BackupPart => entryOf(path, { kind: "directory" });
-const volume = (name: string): BackupPart => ({ type: "volume", name, size: 1 });
+const volume = (name: string): BackupPart => ({ type: "volume", name });
 const missing = (name: string, why: string): BackupPart => ({ type: "missing", name, why });
 
 test("a complete backup counts the volumes and images of all machines, and has no notes", async () => {

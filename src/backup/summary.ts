@@ -122,7 +122,7 @@ export class Summary {
 
   get #saved(): Set<string> {
     const { volumes, missing } = this.contents;
-    return this.#header.hasVolumes ? this.#local.union(volumes!).difference(missing) : new Set();
+    return this.#header.hasVolumes ? this.#local.union(volumes).difference(missing) : new Set();
   }
 
   /** What is saved, and is neither a PersistentVolume nor a path on a node. */

@@ -157,7 +157,7 @@ export const backUp = async (dir: DataDir, volumes = true): Promise<Buffer> =>
 /** For tests that give `writeNamedBackup` ready bytes. */
 export const newBackup = (content: AsyncIterable<Uint8Array>): NewBackup => ({
   clusterId: settings.id,
-  content,
+  content: () => content,
   contents: () => contentsOf({ header: headerOf(settings, false), index: [] }),
 });
 

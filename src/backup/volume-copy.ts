@@ -6,7 +6,7 @@ import { libc, ptr } from "../platform/ffi.ts";
 import { pathOfFd } from "../platform/files.ts";
 import { realPath } from "../platform/real-path.ts";
 import { type ChunkDigests, readChanges, readDense, readWithDigests } from "./blocks.ts";
-import { CHUNK_SIZE, type OpenFile, type TreeOptions, TreeReader } from "./read-tree.ts";
+import { CHUNK_SIZE, type OpenFile, TreeReader } from "./read-tree.ts";
 import { Spool } from "./spool.ts";
 import type { FileChunk, FileEntry, FilePart } from "./state.ts";
 import type { VolumeSource } from "./volume-sources.ts";
@@ -105,8 +105,8 @@ export class VolumeCopy implements Disposable {
   #changes: Spool<FilePart | Cloned> | undefined;
   readonly #clones: number[] = [];
   readonly #buffer = Buffer.allocUnsafe(CHUNK_SIZE);
-  /** By device, a directory that takes clones of its files. Undefined if there is none. */
-  readonly #cloneDirs = new Map<bigint, string | undefined>();
+  /** By device, a directory that has taken a clone. A failure may concern only one file. */
+  readonly #cloneDirs = new Map<bigint, string>();
   /** By device, its type of file system. */
   readonly #types = new Map<bigint, number>();
 
@@ -136,7 +136,7 @@ export class VolumeCopy implements Disposable {
    * The second pass. It may be repeated.
    * @throws VolumeChanged
    */
-  capture({ time, checkDeadline }: Instant, onEntry?: TreeOptions<never>["onEntry"]): void {
+  capture({ time, checkDeadline }: Instant): void {
     this.#discardChanges();
     const changes = new Spool<FilePart | Cloned>(this.#context.scratchDir, "throw");
     this.#changes = changes;
@@ -149,7 +149,6 @@ export class VolumeCopy implements Disposable {
     const reader = new TreeReader<Cloned>({
       includes: this.#selection?.includes,
       readFile: (file) => this.#captureFile(file, copiedAt(file.entry.path), checkDeadline),
-      onEntry,
       known(path, stats) {
         checkDeadline();
         const copied = copiedAt(path);
@@ -243,17 +242,14 @@ export class VolumeCopy implements Disposable {
     if (this.#clones.length >= MAX_REFLINKS) return undefined;
     const volume = realPath(this.#hostPath.toString());
     // A clone must be on its original's file system. In the volume itself, it counts for the quota.
-    const dirs = this.#cloneDirs.has(device)
-      ? [this.#cloneDirs.get(device) ?? []].flat()
-      : [this.#context.scratchDir, dirname(volume), volume];
-    for (const dir of dirs) {
+    const dirs = [this.#context.scratchDir, dirname(volume), volume];
+    for (const dir of new Set([this.#cloneDirs.get(device) ?? dirs[0]!, ...dirs])) {
       const clone = cloneIn(dir, source);
       if (clone === undefined) continue;
       this.#cloneDirs.set(device, dir);
       this.#clones.push(clone);
       return clone;
     }
-    this.#cloneDirs.set(device, undefined);
     return undefined;
   }
 }

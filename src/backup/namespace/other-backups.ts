@@ -38,7 +38,9 @@ export async function findBackupWith(
   clusterIds: readonly string[],
 ): Promise<string | undefined> {
   const names = await listIfAllowed(location).catch(() => []);
-  const backups = names.filter((name) => /\.(backup|(replaced|incomplete)-\d+)$/.test(name));
+  const backups = names.filter((name) =>
+    /\.(backup|previous|incomplete|replaced)(-\d+)?$/.test(name),
+  );
   const [found] = (await readAllStored(location, backups).catch(() => []))
     .filter(({ header }) => header.namespaceUids?.some(([name]) => name === namespace))
     .map(({ name, header }) => ({

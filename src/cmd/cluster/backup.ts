@@ -2,12 +2,11 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { encodeArchive } from "../../backup/archive.ts";
 import { leavingRoom } from "../../backup/disk-room.ts";
-import { listIfAllowed, nextBackupName, openLocation } from "../../backup/location.ts";
-import { readFamily, writeNamedBackup } from "../../backup/named-file.ts";
+import { nextBackupName, openLocation } from "../../backup/location.ts";
+import { writeNamedBackup } from "../../backup/named-file.ts";
 import { guardPauses } from "../../backup/pause.ts";
-import { pruneBackups, readSeries } from "../../backup/prune.ts";
+import { pruneBackups } from "../../backup/prune.ts";
 import { readRestorableState } from "../../backup/read-state.ts";
-import { historyOf, type Stored } from "../../backup/retention.ts";
 import type { BackupPart } from "../../backup/state.ts";
 import { Summary } from "../../backup/summary.ts";
 import { type IncompleteBackup, readIncompleteBackup } from "../../cluster/health/backups.ts";
@@ -50,7 +49,7 @@ export default command({
   progressMessage: "backing up the cluster",
   usage: "FILE",
   description:
-    "FILE may be an s3:// URL, or - for standard output. In a directory, or after a trailing slash, the file is named after the time.",
+    "FILE may be an s3:// URL, or - for standard output. The backup that it replaces is kept as FILE.previous. In a directory, or after a trailing slash, the file is named after the time.",
   examples: [
     [
       "kubun backup dev.backup --name dev",
@@ -74,7 +73,7 @@ export default command({
     keep: integer(
       "N",
       0,
-      "in a directory, delete all but the newest N backups of this cluster, counting those with different contents apart; 0 keeps all",
+      "in a directory, keep only the newest N complete backups of this cluster; others are counted apart, and 0 keeps all",
     ),
     "s3-config": s3Config,
     // Set for the process that resumes paused containers if the backup is killed.
@@ -99,40 +98,31 @@ export default command({
     await settle(dir, { kind: "copy-from" }, note);
     if (found.rootless && !isRoot()) return runAsMappedRoot(process.argv.slice(2), values.lock!);
     const cluster = dir.read() ?? found;
-    const summary = new Summary();
+    let summary = new Summary();
     const { volumes, images } = values;
-    const read = (earlier: readonly Stored[]): AsyncGenerator<BackupPart> => {
-      const own = earlier.filter(({ header }) => header.cluster.id === cluster.id);
-      const history = historyOf(own, Math.max(values.keep, 1));
-      return summary.count(readRestorableState(dir, cluster, { volumes, images, history, note }));
+    const read = (): AsyncGenerator<BackupPart> => {
+      summary = new Summary();
+      return summary.count(readRestorableState(dir, cluster, { volumes, images, note }));
     };
     let file = "on standard output";
     if (target === "-") {
-      if (!(await printAll(interruptible(encodeArchive(read([])))))) return 1;
+      if (!(await printAll(interruptible(encodeArchive(read()))))) return 1;
     } else {
       const { location, name: given } = openLocation(target, values["s3-config"], true);
       if (given && values.keep > 0)
         throw new UsageError("--keep needs a directory, or a URL that ends with a slash");
       const name = given ?? (await nextBackupName(location, cluster));
       const directory = dirname(location.displayPath(name));
-      const findEarlier = async (): Promise<Stored[]> => {
-        if (given) return (await location.head(name, 1)) ? await readFamily(location, name) : [];
-        if (values.keep === 0) return [];
-        return await readSeries(location, await listIfAllowed(location), cluster);
-      };
-      const earlier = findEarlier();
-      // A directory still gets its backup, but nothing may be deleted without this history.
-      const parts = read(await (given ? earlier : earlier.catch(() => [])));
-      const content = interruptible(
-        encodeArchive(isS3(target) ? parts : leavingRoom(parts, directory, dir.path)),
-      );
+      const content = (): AsyncIterable<Uint8Array> =>
+        interruptible(
+          encodeArchive(isS3(target) ? read() : leavingRoom(read(), directory, dir.path)),
+        );
       const backup = { clusterId: cluster.id, content, contents: () => summary.contents };
-      if (!given) await location.write(name, content);
+      if (!given) await location.write(name, content());
       file = location.displayPath(
         given ? await writeNamedBackup(location, name, backup, note) : name,
       );
       process.stdout.write(`Saved ${summary.describe()} to ${file}\n`);
-      await earlier;
       if (values.keep > 0) await pruneBackups(location, cluster, name, values.keep, note);
     }
     for (const line of summary.backupNotes()) note(line);

@@ -40,12 +40,6 @@ test.skipIf(lacks(...containers))(
       });
     expect((await host.sh("ls backups")).trim().split("\n")).toEqual([whole, expect.any(String)]);
 
-    // The file is cut short, and then grows again.
-    await host.sh(`cd /var/lib/kubun/clusters/shop/node/volumes; moved=$(echo pvc-*); mv $moved \${moved%_moved}
-      file=$PWD/\${moved%_moved}/table; cd
-      for size in 1M 0 1M 1M; do truncate -s $size $file; kubun backup cut --name shop --images=false; done`);
-    expect(await host.sh("ls cut*")).toMatch(/^cut\ncut.replaced-\d+\n$/);
-
     await host.sh(
       `kubun down --name shop --purge --grace-period 0 && kubun restore backups/${whole} --name shop && kubun up --name shop --detach`,
     );

@@ -136,7 +136,7 @@ describe.skipIf(lacks(...containers, ...postgres, "pgbench"))("a database on a w
       const checksum = await one.sh("cksum shop.backup");
       expect(await one.run(["kubun", "backup", "shop.backup"])).toMatchObject({
         code: 1,
-        stdout: expect.stringContaining("shop.backup.incomplete-"),
+        stdout: expect.stringContaining("shop.backup.incomplete"),
         stderr: expect.stringMatching(
           /the backup lacks 1 volume: pvc-.* \(node two.*, and 1 image: \S*tool:1/,
         ),

@@ -112,7 +112,7 @@ describe.skipIf(lacks(...containers))("a deleted namespace", () => {
       await host.sh("mkdir later; cp shop.backup later/f; kubun backup later/f");
       expect(await restore("later/f", "-n", "team")).toMatchObject({
         code: 2,
-        stderr: expect.stringMatching(/has no namespace team: restore \S*later\/f.replaced-\d+/),
+        stderr: expect.stringMatching(/has no namespace team: restore \S*later\/f.previous/),
       });
       expect(await restore("bare.backup", "-n", "team")).toMatchObject({
         code: 2,

@@ -1,5 +1,6 @@
-// After each step of a generated sequence, the newest good data of every volume can be restored,
-// byte for byte. The volumes are on tmpfs, which holds more than the disk that they are restored to.
+// After each step of a generated sequence, the newest complete backups can be restored byte for
+// byte, and their number is bounded.
+// The volumes are on tmpfs, which holds more than the disk that they are restored to.
 // KUBUN_CASES sequences run, from KUBUN_SEED on. KUBUN_PROGRAM chooses another executable.
 //
 // @needs time
@@ -15,7 +16,7 @@ import { Sequence } from "../support/backups/sequence.ts";
 const CASES = Number(process.env.KUBUN_CASES ?? 3);
 
 test.skipIf(lacks("root")).each(Array.from({ length: CASES }, (_, i) => seed + i))(
-  "sequence %d of backups, losses and prunes leaves every volume restorable",
+  "sequence %d of backups, losses and prunes keeps the newest complete backups",
   async (number) => {
     await using held = new AsyncDisposableStack();
     const [source, target] = ["/dev/shm", tmpdir()].map((parent) =>

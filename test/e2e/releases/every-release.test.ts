@@ -120,7 +120,7 @@ test.skipIf(lacks(await releaseInHistory(LAST_TO_CONVERT)))(
       format: FORMAT,
       kubernetesVersion: "1.35",
     });
-    await expectExit(0, program, ["backup", backups, dataDir, "--keep=1"], "can restore");
+    await expectExit(0, program, ["backup", backups, dataDir, "--keep=1"], "until you delete them");
     expect(readdirSync(backups)).toHaveLength(2);
   },
   600_000,

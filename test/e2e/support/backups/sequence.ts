@@ -1,5 +1,5 @@
 // Runs a generated sequence of writes, losses, backups, prunes and clones, and restores every
-// backup. The model is the data that each volume had at its last good backup.
+// backup. The model is the data of each cluster's newest complete backups.
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { removeTree } from "../../../../src/platform/remove-tree.ts";
@@ -35,11 +35,16 @@ export class Sequence {
   readonly #source: string;
   readonly #target: string;
   readonly #clusters: GeneratedCluster[] = [];
-  readonly #saved = new Map<Volume, Tree>();
+  /** By cluster, the data of each complete backup, newest first. */
+  readonly #saved = new Map<GeneratedCluster, [Volume, Tree][][]>();
+  /** By cluster, the kinds of backups that it has had, which are counted apart. */
+  readonly #kinds = new Map<GeneratedCluster, Set<string>>();
   /** By inode and time of the backup's file, which stay when it is renamed. */
   readonly #restored = new Map<string, Copy | undefined>();
   /** Zero if all backups go to one named file. */
   readonly #keep: number;
+  /** The cluster whose complete backup has that name. */
+  #hasCompleteFile: GeneratedCluster | undefined;
 
   /** @param source and `target` are empty directories, which may be on different file systems */
   constructor(seed: number, source: string, target: string) {
@@ -159,7 +164,8 @@ export class Sequence {
   async #backUp(cluster: GeneratedCluster, hasVolumes: boolean): Promise<void> {
     const named = join(this.#backups, "dev.backup");
     const flags = [`--volumes=${hasVolumes}`, `--keep=${this.#keep}`];
-    const before = fs.existsSync(named) ? await this.#restore("dev.backup") : undefined;
+    const bytesOfNamed = () => (fs.existsSync(named) ? fs.readFileSync(named) : undefined);
+    const before = this.#hasCompleteFile === cluster ? bytesOfNamed() : undefined;
     const to = this.#keep > 0 ? this.#backups : named;
     const result = await this.#kubun("first", "backup", to, `--data-dir=${cluster.dir}`, ...flags);
     this.log.push(`backup of ${cluster.name} ${flags.join(" ")}: exit code ${result.code}`);
@@ -169,35 +175,39 @@ export class Sequence {
     const isIncomplete = hasVolumes && (cluster.hasWorkerVolume || gone.length > 0);
     if (isIncomplete && result.code === 0) this.#broken("an incomplete backup succeeds");
     if (!isIncomplete && result.code !== 0) this.#broken("a backup fails", result.stderr);
-    for (const volume of before && isIncomplete ? gone : []) {
-      const saved = this.#saved.get(volume);
-      const after = await this.#restore("dev.backup");
-      if (saved && has(before!, volume, saved) && !(after && has(after, volume, saved)))
-        this.#broken("a failed backup takes the name of a good one");
-    }
-    const fresh = new Map(hasVolumes ? this.#goodData(cluster) : []);
-    for (const [volume, tree] of fresh) this.#saved.set(volume, tree);
-    await this.#checkBackups(fresh);
+    const isComplete = hasVolumes && !isIncomplete;
+    if (!isComplete && before?.equals(bytesOfNamed()!) === false)
+      this.#broken("a backup that lacks a part takes the name of a complete one");
+    if (isComplete || !before) this.#hasCompleteFile = isComplete ? cluster : undefined;
+    this.#kinds.getOrInsert(cluster, new Set()).add(`${hasVolumes} ${isIncomplete}`);
+    const saved = this.#saved.getOrInsert(cluster, []);
+    if (isComplete) saved.unshift(this.#goodData(cluster));
+    await this.#checkBackups(hasVolumes ? this.#goodData(cluster) : []);
   }
 
-  async #checkBackups(fresh: ReadonlyMap<Volume, Tree>): Promise<void> {
+  /** @param fresh what the last backup has, even if it is incomplete */
+  async #checkBackups(fresh: readonly [Volume, Tree][]): Promise<void> {
     const names = fs.readdirSync(this.#backups);
     const copies: (Copy | undefined)[] = [];
     for (const name of names) copies.push(await this.#restore(name));
-    for (const [volume, tree] of this.#saved) {
-      if (copies.some((copy) => copy && has(copy, volume, tree))) continue;
-      this.#saved.delete(volume);
-      // That has been reported.
-      if (copies.includes(undefined)) continue;
-      const rule = fresh.has(volume) ? "a new backup lacks data" : "the last good copy is gone";
-      this.#broken(rule, `${volume.path}, which is ${volume.loss ?? "intact"}`);
+    // That has been reported.
+    if (copies.includes(undefined)) return;
+    const isKept = (data: readonly [Volume, Tree][]): boolean =>
+      copies.some((copy) => data.every(([volume, tree]) => has(copy!, volume, tree)));
+    if (!isKept(fresh)) this.#broken("a new backup lacks data");
+    // A named file has one predecessor.
+    const count = this.#keep || 2;
+    for (const [{ name }, saved] of this.#saved)
+      if (!saved.slice(0, count).every(isKept))
+        this.#broken("one of the newest complete backups is gone", name);
+    for (const cluster of this.#clusters) {
+      const own = names.filter((name) => name.startsWith(`${cluster.name}-`));
+      if (own.length > this.#keep * this.#kinds.getOrInsert(cluster, new Set()).size)
+        this.#broken("too many backups are kept", own.join(" "));
     }
-    // Each cluster has backups with and without volumes, and more for each volume that it has lost.
-    const series = this.#clusters.map(({ volumes }) => 2 + volumes.filter((v) => v.loss).length);
-    const replacements = this.log.filter((line) =>
-      /is (replaced|emptied|refilled)$/.test(line),
-    ).length;
-    if (names.length > Math.max(1, this.#keep) * (series[0]! + series[1]!) + replacements)
-      this.#broken("too many backups are kept", names.join(" "));
+    // Only another cluster's backup is set aside.
+    if (this.#keep === 0 && this.#kinds.values().some(({ size }) => size === 0))
+      if (names.some((name) => !/^dev\.backup(\.previous|\.incomplete)?$/.test(name)))
+        this.#broken("too many backups are kept", names.join(" "));
   }
 }
