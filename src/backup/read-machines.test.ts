@@ -4,7 +4,7 @@ import { type BackupPart, entryOf } from "./state.ts";
 
 describe("a node's answer", () => {
   const request = { volumes: ["a", "b"] };
-  const file = { kind: "file" } as const;
+  const file = { kind: "file", size: 0 } as const;
   const link = (target: string) =>
     entryOf("restored-volumes/a/link", { kind: "hardlink", target: Buffer.from(target) });
 
@@ -13,7 +13,7 @@ describe("a node's answer", () => {
     ["another volume", entryOf("restored-volumes/ab/file", file)],
     ["a link into another volume", link("restored-volumes/b/file")],
     ["objects", { type: "objects", revision: 1, objects: [] }],
-    ["the end of another volume", { type: "volume", name: "c", size: 0 }],
+    ["the end of another volume", { type: "volume", name: "c" }],
     ["the removal of a local volume", { type: "discard", path: "node/volumes/a" }],
   ])("is refused if it has %s", (_, part) => {
     expect(() => confine(part, request, 0)).toThrow("not asked for");

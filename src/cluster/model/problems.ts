@@ -321,6 +321,13 @@ export const problemKinds = {
     remedy: () =>
       `join each machine, or one with its node's name; or give it up with ${remedy("machines remove MACHINE")}, and its volumes move to another node`,
   },
+  VolumeSetAside: {
+    severity: "warning",
+    message: (_, places) =>
+      `these volumes have the backup's data again, and their newer data was set aside: ${places}`,
+    remedy: (record) =>
+      `copy what you need, delete those directories on their machines, and delete ${record}`,
+  },
   VolumeMissing: {
     severity: "error",
     message: (path, claim) =>

@@ -96,6 +96,7 @@ const cases: Record<ProblemCode, Case> = {
   CrashLoop: {},
   BackupIncomplete: { testedIn: "backup/machines.test.ts" },
   VolumeWaiting: { testedIn: "backup/machines.test.ts" },
+  VolumeSetAside: { hasNoCommand: true },
   VolumeMissing: { testedIn: "backup/consistency.test.ts" },
   ImagesMissing: { hasNoCommand: true },
   QuorumLost: CONTROL_PLANES,
