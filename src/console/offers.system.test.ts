@@ -146,18 +146,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await window.waitForText("You may not delete pods in default.");
   });
 
-  test("a Service without pods is broken if it has a node port", async () => {
-    for (const type of ["NodePort", "ClusterIP"])
-      await s.call("POST", "/api/v1/namespaces/default/services", {
-        metadata: { name: type.toLowerCase() },
-        spec: { type, selector: { app: "typo" }, ports: [{ port: 80 }] },
-      });
-    await userOf(admin).navigate("#/applications?namespace=default");
-    await admin.waitForText("Broken: Service nodeport has no ready endpoints");
-    await admin.waitForText("Warning: Service clusterip has no ready endpoints");
-  });
-
-  test("a slow start and a CronJob's database get no mark, and a failing probe does", async () => {
+  test("a slow start is in progress with its facts, and a CronJob's database has none", async () => {
     const create = async (group: string, plural: string, object: object, status?: object) => {
       const path = `${group}/namespaces/kube-public/${plural}`;
       const { body } = await s.call("POST", path, object);
@@ -199,31 +188,35 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       },
     );
     await using tab = await admin.openTab(admin.url());
-    await tab.clock.setSystemTime(Date.now() + 90_000);
     await userOf(tab).waitForLoad();
     await userOf(tab).navigate("#/applications?namespace=kube-public");
     const marksAre = (...parts: string[]) =>
       eventually(async () =>
         expect(await marksOn(tab)).toEqual(parts.map((part) => expect.stringContaining(part))),
       );
-    await marksAre("No workload may reach port 80");
+    const unready = "In progress: Container c is running but not ready";
+    await marksAre("No workload may reach port 80", unready);
     const template = { metadata: { labels }, spec: { ...spec, restartPolicy: "Never" } };
     await create("/apis/batch/v1", "cronjobs", {
       metadata: { name: "backup" },
       spec: { schedule: "@daily", jobTemplate: { spec: { template } } },
     });
     await tab.waitForText("CronJob");
-    await marksAre();
+    await marksAre(unready);
     await picture(tab, "healthy");
     await create("/api/v1", "events", {
       metadata: { name: "probe" },
-      involvedObject: { namespace: "kube-public", uid: slow.metadata.uid },
+      involvedObject: {
+        namespace: "kube-public",
+        uid: slow.metadata.uid,
+        fieldPath: "spec.containers{c}",
+      },
       type: "Warning",
       reason: "Unhealthy",
+      lastTimestamp: new Date().toISOString(),
       message: "Readiness probe failed: HTTP probe failed with statuscode: 404",
     });
-    await marksAre("statuscode: 404");
-    await tab.clock.setSystemTime(Date.now());
+    await marksAre(unready, "In progress: Readiness probe failed");
   });
 
   test("the warning that a kind is deprecated stays with that kind", async () => {

@@ -250,19 +250,19 @@ test.each<[string, object, object, RegExp]>([
     "unschedulable",
     {},
     { nodeSelector: { disk: "ssd" } },
-    /\n {2}Pod unschedulable-\S+: cannot be scheduled: 0\/1 nodes [^\n]*$/,
+    /\n {4}Pod unschedulable-\S+ and 1 more \(in progress\).*\n {6}Waits for a node: 0\/1 nodes [^\n]*$/,
   ],
   [
     "rejected",
     {},
     { serviceAccountName: "missing" },
-    /\n {2}ReplicaSet rejected-\S+: FailedCreate: .*"missing" not found/,
+    /\n {4}Error creating: .*"missing" not found/,
   ],
   [
     "crashing",
     { annotations: { "kubun.dev/simulate": "crash-loop" } },
     {},
-    /\n {2}Pod crashing-\S+: container app exited with code 1/,
+    /\n {4}Pod crashing-.*\n {6}Container app exited with code 1/,
   ],
 ])("waitFor names the cause for a Deployment with %s pods", async (name, template, spec, cause) => {
   await cluster.apply(deployment(name, template, spec));

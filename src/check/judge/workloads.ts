@@ -1,11 +1,12 @@
 // Finds the workloads that are not ready in a cluster at rest, and what stops each.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { condition, isReady } from "../../api/rules/conditions.ts";
-import { containerFailures } from "../../api/rules/container-failures.ts";
-import { pvcNamesOf } from "../../api/rules/pod-references.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { explain } from "../../api/rules/explain/explain.ts";
+import type { Explanation } from "../../api/rules/explain/explanation.ts";
+import { CLAIM, Observations, REPLICA_SET } from "../../api/rules/explain/observations.ts";
 import { referencesOf } from "../../api/rules/references/references.ts";
-import { idOfRef, isKind, type ObjectRef, refOf, titleOf } from "../model/manifest.ts";
+import { idOfRef, type ObjectRef, refOf, titleOf } from "../model/manifest.ts";
 import { assumed, type Problem } from "../model/problem.ts";
 import type { ClusterState } from "../model/state.ts";
 import { shortfallOf } from "./readiness.ts";
@@ -22,7 +23,6 @@ export const CRON_JOB_ANNOTATION = "kubun.dev/check-cronjob";
 /** Removes what differs between the pods of a workload, and between runs. */
 const withoutPodIdentity = (message: string, workload: string): string =>
   message
-    .replace(/^\(combined from similar events\): /, "")
     .replace(
       /^Error(?: creating)?: |^Pod was rejected: |^create Pod \S+ in StatefulSet \S+ failed error: /i,
       "",
@@ -32,8 +32,7 @@ const withoutPodIdentity = (message: string, workload: string): string =>
     .replace(/(?<=Invalid value: ")([^"]*)-\w+(?=")/, (value, name) =>
       name === workload ? `${name}-*` : value,
     )
-    .replace(/ \(pod: "[^"]*", container: ([^)]*)\)/, " (container: $1)")
-    .replace(/\.? (?:no new claims to deallocate, )?preemption: .*/, "");
+    .replace(/ \(pod: "[^"]*", container: ([^)]*)\)/, " (container: $1)");
 
 /** The object of the input that a workload stands for. */
 function subjectOf(object: KubeObject): ObjectRef {
@@ -53,86 +52,37 @@ function externalCause(pod: core.Pod): string | undefined {
   return undefined;
 }
 
-class Causes {
-  readonly #pods: Map<string | undefined, core.Pod[]>;
-  readonly #replicaSets: Map<string | undefined, KubeObject[]>;
-  readonly #warnings: Map<string | undefined, core.Event[]>;
-  readonly #podWarnings: Map<string, core.Event[]>;
-  readonly #claims: Map<string, core.PersistentVolumeClaim>;
+function observe({ pods, replicaSets, events, claims }: ClusterState): Observations {
+  const typed = (objects: readonly KubeObject[], apiVersion: string, kind: string) =>
+    objects.map((object) => ({ ...object, apiVersion, kind }));
+  const objects = new Map<string, readonly KubeObject[]>([
+    ["/Pod", typed(pods, "v1", "Pod")],
+    [REPLICA_SET, typed(replicaSets, "apps/v1", "ReplicaSet")],
+    [CLAIM, typed(claims, "v1", "PersistentVolumeClaim")],
+    ["/Event", events],
+  ]);
+  return new Observations({ namespace: "", objects, now: 0 });
+}
 
-  constructor({ pods, replicaSets, events, claims }: ClusterState) {
-    const ownerOf = ({ metadata }: KubeObject) => metadata.ownerReferences?.[0]?.uid;
-    const warnings = events
-      .filter(({ type }) => type === "Warning")
-      .sort((a, b) => Number(a.metadata.resourceVersion) - Number(b.metadata.resourceVersion));
-    this.#pods = Map.groupBy(pods, ownerOf);
-    this.#replicaSets = Map.groupBy(replicaSets, ownerOf);
-    this.#warnings = Map.groupBy(warnings, ({ involvedObject }) => involvedObject.uid);
-    this.#podWarnings = Map.groupBy(
-      warnings.filter(({ involvedObject }) => involvedObject.kind === "Pod"),
-      ({ involvedObject: { namespace, name = "" } }) =>
-        `${namespace}/${name.replace(/[^-]*$/, "")}`,
-    );
-    this.#claims = new Map(
-      claims.map((claim) => [`${claim.metadata.namespace}/${claim.metadata.name}`, claim]),
-    );
-  }
+/** These only say that the workload has not finished, as its shortfall does. */
+const UNFINISHED = /^(Running|Terminating|ProgressDeadlineExceeded)$/;
 
-  of(workload: KubeObject): Cause[] {
-    if (isKind(workload, "/Pod")) return this.#ofPod(workload as core.Pod);
-    // An old ReplicaSet's failures are in the past.
-    const revisionOf = ({ metadata }: KubeObject): number =>
-      Number(metadata.annotations?.["deployment.kubernetes.io/revision"]);
-    const owned = this.#replicaSets.get(workload.metadata.uid) ?? [];
-    const owner = owned.toSorted((a, b) => revisionOf(a) - revisionOf(b)).at(-1) ?? workload;
-    const pods = (this.#pods.get(owner.metadata.uid) ?? []).filter(
-      (pod) => !isReady(pod) && pod.status?.phase !== "Succeeded",
-    );
-    const ofPods = pods.flatMap((pod) => this.#ofPod(pod));
-    if (ofPods.length > 0) return ofPods;
-    const message = this.#lastWarning(owner);
-    return message ? [{ message }] : [];
-  }
-
-  #lastWarning({ metadata }: KubeObject): string | undefined {
-    return this.#warnings.get(metadata.uid)?.at(-1)?.message;
-  }
-
-  #ofPod(pod: core.Pod): Cause[] {
-    const external = externalCause(pod);
-    if (external) return [{ message: external, isExternal: true }];
-    return this.#messagesOf(pod).map((message) => ({ message }));
-  }
-
-  #messagesOf(pod: core.Pod): string[] {
-    const { namespace, name = "" } = pod.metadata;
-    if (!pod.spec.nodeName) {
-      const ofClaims = [...pvcNamesOf(pod)]
-        .map((claim) => this.#claims.get(`${namespace}/${claim}`))
-        .flatMap((claim) => (claim?.status?.phase === "Pending" && this.#lastWarning(claim)) || []);
-      return ofClaims.length > 0
-        ? ofClaims
-        : [condition(pod, "PodScheduled")?.message ?? []].flat();
-    }
-    if (pod.status?.reason) return [pod.status.message ?? pod.status.reason];
-    const failures = containerFailures(pod, 0);
-    const waiting = failures.filter(({ log }) => log === undefined);
-    if (waiting.length > 0)
-      return waiting.map(({ messages, description }) => messages[0] ?? description);
-    const own = this.#warnings.get(pod.metadata.uid) ?? [];
-    const mounts = own.filter(({ reason }) => reason === "FailedMount");
-    if (mounts.length > 0 && failures.length === 0)
-      return mounts.map(({ message = "" }) => message);
-    if (failures.length > 0 && own.at(-1)?.reason !== "Unhealthy")
-      return failures.map(
-        ({ container, description }) =>
-          `container ${container} ${description.replace(/ and was restarted.*/, "")}`,
-      );
-    // A controller deletes the pods that a kubelet rejected, so only their Events are left.
-    const siblings = this.#podWarnings.get(`${namespace}/${name.replace(/[^-]*$/, "")}`);
-    const event = own.findLast(({ reason }) => reason !== "FailedScheduling") ?? siblings?.at(-1);
-    return event?.message ? [event.message] : [];
-  }
+/** The facts at the origin of an explanation, in the components' own words if there are any. */
+function causesOf(observed: Observations, { object, facts, causes }: Explanation): Cause[] {
+  const pod = object.kind === "Pod" ? observed.find<core.Pod>(object) : undefined;
+  const external = pod && externalCause(pod);
+  if (external) return [{ message: external, isExternal: true }];
+  // An old ReplicaSet's failures are in the past.
+  const deeper = causes
+    .filter((cause) => !cause.isOutdated || cause.summary === "ended")
+    .flatMap((cause) => causesOf(observed, cause));
+  if (deeper.length > 0) return deeper;
+  const own = facts.filter(({ reason }) => !UNFINISHED.test(reason));
+  const reports = own.flatMap(({ report }) => report ?? []);
+  const texts = own.map(({ text = "" }) =>
+    text.replace(/^Container/, "container").replace(/ and was restarted.*| \(CrashLoop.*/, ""),
+  );
+  return (reports.length > 0 ? reports : texts).map((message) => ({ message }));
 }
 
 /** Whether a cause lies in another object, and so is the same for every workload that it stops. */
@@ -154,13 +104,13 @@ export function workloadProblems(
       ),
   );
   if (unready.length === 0) return [];
-  const causes = new Causes(state);
+  const observed = observe(state);
   const problems: Problem[] = [];
   const shared = new Map<string, string[]>();
   for (const workload of unready) {
     const object = subjectOf(workload);
     const shortfall = shortfallOf(workload)!;
-    const found = causes.of(workload);
+    const found = explain(observed, [workload]).flatMap((each) => causesOf(observed, each));
     const external = found.find(({ isExternal }) => isExternal);
     if (external) {
       problems.push(assumed(`${titleOf(object)} did not start: ${external.message}`));

@@ -5,7 +5,9 @@ import {
   formatBackendReport,
   parseBackendReport,
 } from "../../api/rules/backend-events.ts";
+import type { Origin } from "../../rpc/proxy/origin.ts";
 import { freePort } from "../../testing/ports.ts";
+import type { Backend, RuleSource } from "../model/table.ts";
 import { BackendMonitor } from "./backend-monitor.ts";
 import { catchAllIngress, cleanUp, echo, OK, open, rawServer } from "./testing.ts";
 
@@ -55,6 +57,16 @@ test("a Service without endpoints is reported", async () => {
   await visit();
   await visit();
   expect(reports).toEqual(["Failed to reach Service default/a: no ready endpoints"]);
+});
+
+test("the first response ends the failure of a Service that had no endpoints", () => {
+  const reports: BackendReport[] = [];
+  const monitor = new BackendMonitor((_, report) => reports.push(report));
+  const [source, backend] = [{} as RuleSource, { service: "a/b" } as Backend];
+  const origin = { address: "10.0.0.1:80" } as Origin;
+  monitor.failed(source, backend, undefined, new Error("no ready endpoints"));
+  for (let i = 0; i < 2; i++) monitor.responded(source, backend, origin);
+  expect(reports.slice(1)).toEqual([{ service: "a/b", address: origin.address }]);
 });
 
 test.each<BackendReport>([

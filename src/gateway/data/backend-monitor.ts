@@ -53,15 +53,23 @@ export class BackendMonitor {
 
   responded(source: RuleSource, { service }: Backend, origin: Origin): void {
     if (this.#failures.size === 0) return;
-    const key = keyOf(source, service, origin.address);
+    // A response also ends the failure of a Service that had no endpoints.
+    const ended = [origin.address, ""].filter((address) =>
+      this.#recover(keyOf(source, service, address)),
+    );
+    if (ended.length > 0) this.#report(source, { service, address: origin.address });
+  }
+
+  /** Returns whether that is news. */
+  #recover(key: string): boolean {
     const last = this.#failures.get(key);
-    if (!last) return;
+    if (!last) return false;
     if (!this.#isRecent(last)) this.#failures.delete(key);
-    else if (last.recoveries >= MAX_RECOVERIES) return;
-    if (last.hasRecovered) return;
+    else if (last.recoveries >= MAX_RECOVERIES) return false;
+    if (last.hasRecovered) return false;
     last.hasRecovered = true;
     last.recoveries++;
-    this.#report(source, { service, address: origin.address });
+    return true;
   }
 
   #isRecent({ reportedAt }: Failure): boolean {

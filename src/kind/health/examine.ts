@@ -2,10 +2,13 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
 import { isReady } from "../../api/rules/conditions.ts";
+import { sentenceOf, withDistinctCauses } from "../../api/rules/explain/explanation.ts";
 import { labelMatcher } from "../../api/rules/label-matcher.ts";
-import { causesOf } from "../../client/causes.ts";
-import { builtin, daemonSets, deployments, pods } from "../../client/resources.ts";
+import { titleOf } from "../../api/rules/references/objects.ts";
+import { explainCluster } from "../../client/explain.ts";
+import { builtin, daemonSets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import {
   dnsProblems,
@@ -34,7 +37,7 @@ import { type SystemWorkload, systemWorkloads, WORKLOADS_STEP } from "../kubeadm
 import { absentRows, type Workload } from "./workloads.ts";
 
 /**
- * Milliseconds in which a new workload needs no explanation. `up` polls meanwhile, and the eight
+ * Milliseconds in which a new workload needs no explanation. `up` polls meanwhile, and the
  * lists of each search for causes would slow down the pods that it waits for.
  */
 const USUAL_START_TIME = 5000;
@@ -42,11 +45,15 @@ const USUAL_START_TIME = 5000;
 /** The causes need etcd, which may be down. */
 async function withCauses(
   rows: ComponentStatus[],
-  causes: Promise<string[]>,
+  api: ApiTransport,
+  subject: KubeObject,
 ): Promise<ComponentStatus[]> {
-  const found = await waitAtMost(causes, PROBE_TIMEOUT).catch(() => undefined);
-  if (!found?.length) return rows;
-  const text = found.join("; ");
+  const reading = explainCluster(api, { namespace: SYSTEM_NAMESPACE, subject, withLogs: false });
+  const found = await waitAtMost(reading, PROBE_TIMEOUT).catch(() => undefined);
+  const text = withDistinctCauses(found ?? [])
+    .flatMap(({ object, facts }) => facts.map((fact) => `${titleOf(object)}: ${sentenceOf(fact)}`))
+    .join("; ");
+  if (!text) return rows;
   return rows.map((row) => (row.healthy ? row : { ...row, message: `${row.message}: ${text}` }));
 }
 
@@ -74,8 +81,8 @@ async function workloadRows(
     }));
   if (!live || rows.every(({ healthy }) => healthy)) return rows;
   if (Date.now() - Date.parse(live.metadata.creationTimestamp!) < USUAL_START_TIME) return rows;
-  const kind = target.resource === daemonSets.resource ? daemonSets : deployments;
-  return withCauses(rows, causesOf(api, kind, live, Date.now()));
+  const kind = target.resource === daemonSets.resource ? "DaemonSet" : "Deployment";
+  return withCauses(rows, api, { ...live, apiVersion: "apps/v1", kind });
 }
 
 function staticPodOf(
@@ -111,7 +118,7 @@ async function replacedRows(
   const pod = staticPodOf(cluster, row, observed);
   if (pod && isReady(pod)) return [row];
   const rows = [{ ...row, healthy: false, message: "its static pod is not ready" }];
-  return pod ? withCauses(rows, causesOf(api, pods, pod, Date.now())) : rows;
+  return pod ? withCauses(rows, api, { ...pod, apiVersion: "v1", kind: "Pod" }) : rows;
 }
 
 /** Returns the rows of all components that should run. */

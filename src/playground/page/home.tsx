@@ -2,10 +2,10 @@
 // The playground's own view: an introduction with the nodes and recent Events, or the YAML editor
 // with an example.
 import type * as core from "../../api/gen/core/v1.ts";
+import { newestFirst } from "../../api/rules/events.ts";
 import { useKinds } from "../../console/page/client/discover.ts";
 import { useSharedState } from "../../console/page/client/shared.ts";
 import type { ExtraView } from "../../console/page/frame.tsx";
-import { newestFirst } from "../../console/page/model/events.ts";
 import type { Health } from "../../console/page/model/health.ts";
 import { EventTable } from "../../console/page/ui/events.tsx";
 import { useNow } from "../../console/page/ui/now.ts";

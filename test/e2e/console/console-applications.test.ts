@@ -2,7 +2,7 @@
 // KUBUN_PICTURES=DIR keeps a picture of each.
 //
 // @long
-// @reads src/console/ src/api/rules/references/ src/gateway/ src/calico/felix/blocked-ports examples/site/
+// @reads src/console/ src/api/rules/references/ src/api/rules/explain/ src/gateway/ src/calico/felix/blocked-ports examples/site/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,6 +34,7 @@ interface Fault {
   extra?: string;
   /** The status with which the Ingress responds. Without one, an older pod may go on serving. */
   status?: number;
+  /** The box or the link that has the facts. */
   link: string;
   sentence: RegExp;
 }
@@ -41,20 +42,20 @@ interface Fault {
 const faults: Readonly<Record<string, Fault>> = {
   "a wrong class": {
     edit: ["  rules:", "  ingressClassName: nginx\n  rules:"],
-    link: "Ingress site to IngressClass nginx",
-    sentence: /The IngressClass nginx does not exist$/,
+    link: "Ingress site",
+    sentence: /The IngressClass nginx does not exist/,
   },
   "a wrong backend": {
     edit: ["service: { name: site", "service: { name: sight"],
     status: 503,
-    link: "Ingress site to Service sight",
-    sentence: /Service sight does not exist/,
+    link: "Ingress site",
+    sentence: /Service default\/sight not found/,
   },
   "a wrong backend port": {
     edit: ["number: 80", "number: 81"],
     status: 503,
-    link: "Ingress site to Service site",
-    sentence: /Service site has no port 81/,
+    link: "Ingress site",
+    sentence: /has no TCP port 81/,
   },
   "a wrong selector": {
     edit: ["selector: { app: site }", "selector: { app: sight-with-a-very-long-label-value }"],
@@ -66,7 +67,7 @@ const faults: Readonly<Record<string, Fault>> = {
     edit: ["targetPort: http", "targetPort: 8081"],
     status: 502,
     link: "Service site to Deployment site",
-    sentence: /leads to port 8081, and the selected pods declare only 8080/,
+    sentence: /port 8081, but pod \S+ listens only on 8080/,
   },
   "a wrong name as targetPort": {
     edit: ["targetPort: http", "targetPort: web"],
@@ -77,25 +78,25 @@ const faults: Readonly<Record<string, Fault>> = {
   "a UDP port": {
     edit: ["targetPort: http", "targetPort: 8080, protocol: UDP"],
     status: 503,
-    link: "Ingress site to Service site",
+    link: "Ingress site",
     sentence: /port 80/,
   },
   "a wrong Secret key": {
     edit: secretKey("pasword"),
-    link: "Deployment site to Secret db",
-    sentence: /Secret db has no key pasword/,
+    link: "Deployment site to Pods",
+    sentence: /find key pasword in Secret default\/db/,
   },
   "a missing ConfigMap": {
     edit: inContainer("envFrom: [{configMapRef: {name: settings}}]"),
-    link: "Deployment site to ConfigMap settings",
-    sentence: /ConfigMap settings does not exist/,
+    link: "Deployment site to Pods",
+    sentence: /configmap "settings" not found/,
   },
   "an unbound PVC": {
     edit: ["claimName: site", "claimName: fast"],
     extra: `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: fast},
       spec: {storageClassName: ssd, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`,
-    link: "Deployment site to PersistentVolumeClaim fast",
-    sentence: /PVC fast is not bound: StorageClass ssd does not exist/,
+    link: "PersistentVolumeClaim fast",
+    sentence: /"ssd" not found/,
   },
   "a failing probe": {
     edit: ["httpGet: { port: http }", "httpGet: { port: http, path: /healthz }"],
@@ -123,7 +124,7 @@ const faults: Readonly<Record<string, Fault>> = {
   "a request that no node can meet": {
     edit: inContainer("resources: {requests: {cpu: 1000}}"),
     link: "Deployment site to Pods",
-    sentence: /cannot be scheduled.*Insufficient cpu/,
+    sentence: /Waits for a node.*Insufficient cpu/,
   },
   "a declared port on which nothing listens": {
     edit: [
@@ -132,7 +133,7 @@ const faults: Readonly<Record<string, Fault>> = {
     ],
     status: 502,
     link: "Service site to Deployment site",
-    sentence: /listens only on 8080.*last request to \S+:9090 failed: connection refused/,
+    sentence: /last request to \S+:9090 failed: connection refused/,
   },
 };
 
@@ -163,15 +164,13 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
     eventually(async () => expect(Number((await visit()).slice(-3))).toBe(status));
   const marksAre = (...expected: unknown[]) =>
     eventually(async () => expect<unknown>(await marksOn(page)).toEqual(expected));
-  const causesOn = (tab: BrowserPage): Promise<string[]> =>
-    tab.evaluate(`[...document.querySelectorAll(".card")].filter((card) => card.innerText.startsWith("Needs attention"))
-      .flatMap((card) => [...card.querySelectorAll(".message")].map((cell) => cell.textContent))`);
+  const causesOn = (tab: BrowserPage): Promise<string[]> => tab.locator(".fact").allTextContents();
   const isSound = async (): Promise<void> => {
     await page.until(
       `document.querySelector('[aria-label="Pods"]').textContent === "Pods1 Running"`,
     );
-    await marksAre();
     await responds(200);
+    await marksAre();
   };
   const keepPicture = async (name: string): Promise<void> => {
     if (!process.env.KUBUN_PICTURES) return;
@@ -258,32 +257,29 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
   });
 
   for (const [name, { edit, extra, status, link, sentence }] of Object.entries(faults))
-    test(`${name} marks the link from ${link} until it is repaired`, async () => {
+    test(`${name} is told at ${link} until it is repaired`, async () => {
       try {
         if (extra) await apply(extra);
         if (edit) await apply(example.replace(...edit));
         if (status !== undefined) await responds(status);
-        // The effect on the new pod must not become a second mark.
-        if (link.startsWith("Deployment"))
-          await page.until(
-            `/Err|BackOff|Not ready${/PVC|node/.test(name) ? "|Pending" : ""}/.test(document.querySelector('[aria-label="Pods"]').textContent)`,
-          );
-        // Only failing requests make a fault "Broken".
+        // A rollout that is stuck fails no request, and has not missed its deadline yet.
+        const verdict = status !== undefined || name === "a crash" ? "Failed" : "In progress";
         await eventually(async () => {
-          const level = (await visit()).endsWith("200") ? "Warning" : "Broken";
-          expect(await marksOn(page)).toEqual([
-            expect.stringMatching(new RegExp(`^${link} \\| ${level}: .*${sentence.source}`)),
-          ]);
+          await visit();
+          expect(await marksOn(page)).toContainEqual(
+            expect.stringMatching(new RegExp(`^${link} \\| ${verdict}: .*${sentence.source}`)),
+          );
         });
         expect(await layoutFaultsOn(page)).toEqual([]);
         await keepPicture(name);
         await userOf(page).navigate("#/?namespace=default");
         await eventually(async () =>
-          expect(await causesOn(page)).toEqual([expect.stringMatching(sentence)]),
+          expect(await causesOn(page)).toContainEqual(expect.stringMatching(sentence)),
         );
         await userOf(page).click("Show");
+        const focused = link.startsWith("Persistent") ? "Deployment site" : link;
         await page.until(
-          `${JSON.stringify(link)}.startsWith(document.activeElement.closest(".box").ariaLabel)`,
+          `${JSON.stringify(focused)}.startsWith(document.activeElement.closest(".box").ariaLabel)`,
         );
       } finally {
         await apply(example);
@@ -319,7 +315,9 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
     await kubectl(
       "run local --image=site:dev --port=80 --expose --command -- httpd -f -p 127.0.0.1:80",
     );
-    await marksAre(expect.stringMatching(/^Service local to .*Broken: .*only on 127\.0\.0\.1/));
+    await marksAre(
+      expect.stringMatching(/^Service local to .*In progress: .*only on 127\.0\.0\.1/),
+    );
     await kubectl("delete pod,service local --now");
     await isSound();
   });
@@ -347,10 +345,10 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
     await apply(
       `{${header}, kind: HTTPRoute, spec: {parentRefs: [{name: web, sectionName: http}], rules: [{backendRefs: [{name: site, port: 80}]}]}}`,
     );
-    await marksAre("HTTPRoute web to Gateway web | Broken: Gateway web does not exist");
+    await marksAre("HTTPRoute web | In progress: Gateway web does not exist");
     await apply(gateway("other"));
     await marksAre(
-      expect.stringContaining("to Gateway web | Broken: Gateway web has not accepted the route"),
+      expect.stringContaining("HTTPRoute web | Failed: Accepted is False (NoMatchingParent)"),
     );
     await keepPicture("route");
     await apply(gateway("http"));

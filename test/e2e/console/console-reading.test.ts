@@ -193,7 +193,7 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
         .split(" ")
         .find((name) => name !== oldPod);
     });
-    await page.until("/1 (Starting|Not ready)/.test(document.body.innerText)");
+    await page.until("/1 Not ready/.test(document.body.innerText)");
     await kubectl(`exec -n team ${newPod} -- busybox touch /tmp/go`);
     const failures: number[] = [];
     await until("the end of the rollout", async () => {
@@ -272,7 +272,7 @@ describe.skipIf(lacks("chromium"))("reading the cluster in the console", () => {
     const root = userOf(window);
     await root.signIn((await kubectl("create token root")).trim());
     expect((await window.locator("#namespace").boundingBox())!.width).toBeGreaterThan(110);
-    await root.click(window.locator("tr", { hasText: "app=lost" }).getByText("Show"));
+    await root.click(window.locator(".explained", { hasText: "app=lost" }).getByText("Show"));
     await eventually(async () => {
       const { x, width } = (await window.locator(".mark", { hasText: "app=lost" }).boundingBox())!;
       expect([x >= 0, x + width <= phone.viewport.width]).toEqual([true, true]);

@@ -204,7 +204,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await go("#/pods/shop/PAYMENTS");
     await eventually(async () => {
       await page.until(
-        `/Container api exited with code 3.*FATAL cannot connect.*BackOff/s.test(document.querySelector(".summary > :first-child").innerText)`,
+        `/Container api exited with code 3.*BackOff.*FATAL cannot connect/s.test(document.querySelector(".summary > :first-child").innerText)`,
       );
       expect(await page.evaluate<number>("document.querySelectorAll('main .good').length")).toBe(0);
     });

@@ -55,11 +55,11 @@ export async function statusOf(name: string, port: number): Promise<number> {
   return Number((await run(["curl", ...flags, ...target])).stdout);
 }
 
-/** Starts to record. The result returns every mark and red badge that the page has had since. */
+/** Starts to record. The result returns every failure and red badge that the page has had since. */
 export async function recordMarks(page: BrowserPage): Promise<() => Promise<string[]>> {
   await page.evaluate(`{
     const seen = window.marks = new Set();
-    const record = () => document.querySelectorAll(".sentence, .drawing .badge.bad")
+    const record = () => document.querySelectorAll(".sentence.bad, .drawing .badge.bad, .explained .badge.bad")
       .forEach((each) => seen.add(each.textContent));
     new MutationObserver(record)
       .observe(document.body, { subtree: true, childList: true, characterData: true, attributes: true });

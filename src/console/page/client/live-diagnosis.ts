@@ -1,15 +1,15 @@
 // Keeps the diagnosis of a namespace up to date.
 import { useLayoutEffect, useState } from "preact/hooks";
-import { maxStreams, pause } from "./api.ts";
-import { type Diagnosis, diagnoseListings, type KeyCache, sourcesOf } from "./applications.ts";
+import { Observer } from "../../../client/observer.ts";
+import { getJson, maxStreams, pause, request } from "./api.ts";
+import { type Diagnosis, diagnoseListings, sourcesOf } from "./applications.ts";
 import { useKinds } from "./discover.ts";
 import { followListing, listSource, type Source } from "./listing.ts";
 import { untilVisible } from "./objects.ts";
-import { SocketReader } from "./sockets.ts";
 
 /** Milliseconds in which changes are gathered. */
 const BATCH_DELAY = 200;
-/** Milliseconds. Marks also depend on the time, and on the pods of other namespaces. */
+/** Milliseconds. Sockets cannot be watched, and policies depend on other namespaces. */
 const REFRESH_PERIOD = 5000;
 
 async function follow(
@@ -19,13 +19,19 @@ async function follow(
   show: (diagnosis: Diagnosis) => void,
 ): Promise<void> {
   const listings = await Promise.all(sources.map((source) => listSource(source, signal)));
-  const keys: KeyCache = new Map();
-  const reader = new SocketReader();
+  const observer = new Observer({
+    raw: (path) => getJson(path, { signal }),
+    async post(path, message) {
+      const body = JSON.stringify(message);
+      return (
+        await request(path, { method: "POST", type: "application/json", body, signal })
+      ).json();
+    },
+  });
   let changed = Promise.withResolvers<void>();
   const update = async (): Promise<void> => {
-    const diagnosis = await diagnoseListings([...listings], namespace, keys, signal, reader);
+    const diagnosis = await diagnoseListings([...listings], namespace, observer);
     if (!signal.aborted) show(diagnosis);
-    void reader.refresh(diagnosis.snapshot, signal).then((isNew) => isNew && changed.resolve());
   };
   await update();
   // Opening the watches must not delay the first picture.
@@ -55,11 +61,7 @@ export function useLiveDiagnosis(
   namespace: string,
   further: readonly string[] = [],
 ): Diagnosis | undefined {
-  const kinds = useKinds();
-  const sources = [
-    ...kinds.filter(({ id }) => further.includes(id)).map((kind) => ({ kind, namespace })),
-    ...sourcesOf(kinds, namespace),
-  ];
+  const sources = sourcesOf(useKinds(), namespace, further);
   const [state, setState] = useState<Diagnosis | Error>();
   useLayoutEffect(() => {
     const controller = new AbortController();
@@ -67,5 +69,5 @@ export function useLiveDiagnosis(
     return () => controller.abort();
   }, [namespace, sources.map(({ kind }) => kind.id).join()]);
   if (state instanceof Error) throw state;
-  return state?.snapshot.namespace === namespace ? state : undefined;
+  return state?.observed.snapshot.namespace === namespace ? state : undefined;
 }

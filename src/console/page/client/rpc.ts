@@ -4,7 +4,6 @@ import type {
   ExplainSchedulingResponse,
   HealthResponse,
   HistoryResponse,
-  ListBlockedPortsResponse,
   StoreResponse,
   TopologyResponse,
 } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
@@ -21,7 +20,6 @@ interface Responses {
   Topology: TopologyResponse;
   ExplainScheduling: ExplainSchedulingResponse;
   ExplainReachability: ExplainReachabilityResponse;
-  ListBlockedPorts: ListBlockedPortsResponse;
   Health: HealthResponse;
   Store: StoreResponse;
   History: HistoryResponse;

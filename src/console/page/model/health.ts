@@ -5,18 +5,19 @@ import type * as batch from "../../../api/gen/batch/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { summarizePod } from "../../../api/printers/pod.ts";
-import { BACKOFF_RESET_MS, endedWithSandbox } from "../../../api/rules/container-failures.ts";
+import {
+  BACKOFF_RESET_MS,
+  containerFailures,
+  endedWithSandbox,
+} from "../../../api/rules/container-failures.ts";
 import { plural } from "../../../platform/plural.ts";
 import { backend } from "./backend.ts";
-import { isRecent, isStarting } from "./settling.ts";
 import { parseDuration, type Tone, toneOf } from "./text.ts";
 
 export interface Health {
   label: string;
   tone: Tone;
   detail?: string;
-  /** The object is starting, stopping or updating, and nothing has gone wrong. */
-  isInProgress?: boolean;
 }
 
 export interface Condition {
@@ -47,9 +48,6 @@ export const conditionOf = (
 
 export const isFinished = ({ status }: core.Pod): boolean =>
   status?.phase === "Succeeded" || status?.phase === "Failed";
-
-export const needsAttention = ({ tone, isInProgress }: Health): boolean =>
-  !isInProgress && (tone === "bad" || tone === "busy");
 
 /**
  * A recently restarted pod is not "good": between crashes, a pod is Running, and even Ready if it
@@ -85,17 +83,14 @@ export function lastExitOf(pod: core.Pod): number {
 }
 
 export function podHealth(pod: core.Pod, now: number): Health {
-  const { deletionTimestamp } = pod.metadata;
-  if (deletionTimestamp)
-    return { label: "Terminating", tone: "busy", isInProgress: isRecent(deletionTimestamp, now) };
+  if (pod.metadata.deletionTimestamp) return { label: "Terminating", tone: "busy" };
   const { reason, restarts } = summarizePod(pod);
   const isReady = conditionOf(pod, "Ready") !== undefined;
   const unscheduled = conditionOf(pod, "PodScheduled", "False");
   const tone = podTone(reason || "Pending", isReady, now - lastExitOf(pod));
-  if (!isReady && !isFinished(pod) && reason !== "CrashLoopBackOff" && isStarting(pod, now)) {
-    const label = tone === "busy" && reason !== "Running" ? reason || "Pending" : "Starting";
-    return { label, tone: "busy", isInProgress: true };
-  }
+  // Containers that ended with their node have not failed.
+  if (tone === "bad" && !isFinished(pod) && containerFailures(pod, now).length === 0)
+    return { label: reason, tone: "busy" };
   if (reason === "Running" && tone !== "good")
     return isReady
       ? { label: "Restarted", tone, detail: plural(restarts, "restart") }
@@ -104,12 +99,11 @@ export function podHealth(pod: core.Pod, now: number): Health {
 }
 
 function replicasHealth(object: KubeObject, ready = 0, desired = 1): Health {
-  const failure =
-    conditionOf(object, "ReplicaFailure") ?? conditionOf(object, "Progressing", "False");
+  const failure = conditionOf(object, "Progressing", "False");
   const label = `${ready}/${desired} ready`;
   if (failure) return { label: failure.reason ?? label, tone: "bad", detail: failure.message };
   if (desired === 0) return { label: "No replicas", tone: undefined };
-  return { label, tone: ready >= desired ? "good" : ready === 0 ? "bad" : "busy" };
+  return { label, tone: ready >= desired ? "good" : "busy" };
 }
 
 function workloadHealth(object: apps.Deployment | apps.StatefulSet): Health {
@@ -186,10 +180,6 @@ export function healthOf(
   now = backend.now(),
 ): Health | undefined {
   if (object.metadata.deletionTimestamp && kind !== "pods")
-    return {
-      label: "Terminating",
-      tone: "busy",
-      isInProgress: isRecent(object.metadata.deletionTimestamp, now),
-    };
+    return { label: "Terminating", tone: "busy" };
   return byKind[kind]?.(object as never, now) ?? genericHealth(object);
 }

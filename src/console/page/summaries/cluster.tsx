@@ -3,12 +3,12 @@
 import type * as apiextensions from "../../../api/gen/apiextensions/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { toNumber } from "../../../api/quantity.ts";
+import { lastSeen } from "../../../api/rules/events.ts";
 import { totalOf, usageOf } from "../../../api/rules/machines.ts";
 import { podRequests } from "../../../api/rules/resources.ts";
 import { formatBytes } from "../../../platform/byte-size.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import { usePods } from "../client/workloads.ts";
-import { lastSeen } from "../model/events.ts";
 import { isFinished } from "../model/health.ts";
 import { millicores } from "../model/text.ts";
 import {

@@ -1,28 +1,31 @@
 /** @jsxImportSource preact */
-// Why a pod is failing: exit code, last log lines, the scheduler's verdict, warnings.
+// Why an object does not serve, with the objects that it waits for.
+import type { ComponentChildren } from "preact";
 import type * as core from "../../../api/gen/core/v1.ts";
-import { type ContainerFailure, containerFailures } from "../../../api/rules/container-failures.ts";
+import { apiVersion } from "../../../api/object.ts";
+import { explain } from "../../../api/rules/explain/explain.ts";
+import {
+  distinct,
+  type Explanation,
+  type Fact,
+  hasFailed,
+  sentenceOf,
+} from "../../../api/rules/explain/explanation.ts";
+import type { Observations } from "../../../api/rules/explain/observations.ts";
+import { useLiveDiagnosis } from "../client/live-diagnosis.ts";
 import { readLog } from "../client/log.ts";
 import { useLoaded } from "../client/objects.ts";
-import { backend } from "../model/backend.ts";
-import { conditionOf, needsAttention, podHealth } from "../model/health.ts";
+import { healthOf } from "../model/health.ts";
 import type { LogLine } from "../model/lines.ts";
-import { unclaimedReason } from "../model/reasons.ts";
-import { EventTable, useEvents } from "../ui/events.tsx";
 import { LogLines } from "../ui/log-lines.tsx";
+import { Badge, ObjectLink } from "../ui/parts.tsx";
 import { linkTo, withQuery } from "../ui/route.ts";
+import type { TabProps } from "../ui/tab.ts";
 
 const LAST_LINES = 12;
-const MAX_WARNINGS = 5;
 
-function LastLines({
-  pod,
-  failure: { container, description, log },
-}: {
-  pod: core.Pod;
-  failure: ContainerFailure;
-}) {
-  const previous = log === "previous";
+function LastLines({ pod, fact }: { pod: core.Pod; fact: Fact }) {
+  const { container, previous } = fact.log!;
   const load = async (signal: AbortSignal) => {
     const lines: LogLine[] = [];
     await readLog(
@@ -32,80 +35,70 @@ function LastLines({
     );
     return lines;
   };
-  const { value: lines, problem } = useLoaded(load, [
-    pod.metadata.uid,
-    container,
-    description,
-    log,
-  ]);
+  const { value: lines, problem } = useLoaded(load, [pod.metadata.uid, fact.text, previous]);
   const fullLogLink = withQuery(linkTo("pods", pod.metadata.namespace, pod.metadata.name, "logs"), {
     container,
     previous: previous ? "1" : "",
   });
   if (!lines) return problem ? <p class="soft">Cannot read its log: {problem.message}</p> : null;
-  if (lines.length === 0) return <p class="soft">Its log is empty.</p>;
   return (
     <>
-      <div class="log">
-        <LogLines lines={lines} />
-      </div>
+      {lines.length > 0 && (
+        <div class="log">
+          <LogLines lines={lines} />
+        </div>
+      )}
       <a href={fullLogLink}>Full log</a>
     </>
   );
 }
 
-/** Renders nothing for a pod that is healthy, or only starting or terminating. */
-export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean }) {
-  const { namespace, name, deletionTimestamp } = pod.metadata;
-  const health = podHealth(pod, backend.now());
-  const { value: events = [] } = useEvents(pod);
-  const failures = containerFailures(pod, backend.now());
-  const unscheduled = conditionOf(pod, "PodScheduled", "False");
-  const warnings = events
-    .filter((event) => event.type === "Warning" && event.message !== unscheduled?.message)
-    .slice(0, MAX_WARNINGS);
-  const { message = unclaimedReason(pod), reason } = pod.status ?? {};
-  if (
-    !needsAttention(health) ||
-    deletionTimestamp ||
-    !(failures.length > 0 || unscheduled || message || warnings.length > 0)
-  )
-    return null;
+interface ExplainedProps {
+  of: Explanation;
+  /** How many pods are like this one. */
+  count: number;
+  /** With it, log lines are shown. */
+  observed?: Observations | undefined;
+  /** Follows the heading. */
+  children?: ComponentChildren;
+}
+
+export function Explained({ of, count, observed, children }: ExplainedProps) {
+  const { object, summary, facts, causes } = of;
+  const pod = observed?.find<core.Pod>(object);
+  const badge = hasFailed(of)
+    ? ({ label: "Failed", tone: "bad" } as const)
+    : { label: "In progress", tone: undefined };
   return (
-    <section class={`card diagnosis ${health.tone}`}>
-      {withName && (
-        <p class="soft">
-          Pod <a href={linkTo("pods", namespace, name)}>{name}</a>
-        </p>
-      )}
-      {message && (
+    <div class="explained">
+      <p>
+        <Badge of={badge} /> <ObjectLink to={{ ...object, apiGroup: object.group }} withKind />
+        {count > 1 && ` and ${count - 1} more`}: {summary} {children}
+      </p>
+      {facts.map((fact) => (
         <>
-          <h2>{reason ?? health.label}</h2>
-          <p>{message}</p>
+          <p class="fact">{sentenceOf(fact)}</p>
+          {pod && fact.log && <LastLines key={fact.log.container} pod={pod} fact={fact} />}
         </>
-      )}
-      {unscheduled && (
-        <>
-          <h2>The pod cannot be scheduled</h2>
-          <p>{unscheduled.message}</p>
-          <a href={linkTo("pods", namespace, name, "placement")}>
-            The scheduler’s verdict on each node
-          </a>
-        </>
-      )}
-      {failures.map((failure) => (
-        <div key={failure.container} class="failure">
-          <h2>
-            Container {failure.container} {failure.description}
-          </h2>
-          {failure.messages.map((text) => (
-            <p key={text}>{text}</p>
-          ))}
-          {failure.log && <LastLines pod={pod} failure={failure} />}
-        </div>
       ))}
-      {failures.length === 0 && !unscheduled && !message && <h2>The pod is not ready</h2>}
-      {warnings.length > 0 && <EventTable events={warnings} label="Warnings" />}
-    </section>
+      {distinct(causes).map(([cause, alike]) => (
+        <Explained key={cause.object.name} of={cause} count={alike} observed={observed} />
+      ))}
+    </div>
   );
 }
+
+function LiveDiagnosis({ kind, object }: TabProps) {
+  const observed = useLiveDiagnosis(object.metadata.namespace!)?.observed;
+  const subject = { ...object, apiVersion: apiVersion(kind), kind: kind.kind };
+  const [explanation] = observed ? explain(observed, [subject]) : [];
+  return explanation ? (
+    <section class={hasFailed(explanation) ? "card diagnosis bad" : "card diagnosis"}>
+      <Explained of={explanation} count={1} observed={observed} />
+    </section>
+  ) : null;
+}
+
+/** The page of an object that is green does not read its whole namespace. */
+export const Diagnosis = (props: TabProps) =>
+  healthOf(props.kind.id, props.object)?.tone === "good" ? null : <LiveDiagnosis {...props} />;

@@ -6,11 +6,10 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import type * as meta from "../../../api/gen/meta/v1.ts";
 import type * as networking from "../../../api/gen/networking/v1.ts";
-import { referenceGraph } from "../../../api/rules/references/graph.ts";
 import { useAccess } from "../client/access.ts";
 import { useList } from "../client/objects.ts";
 import { podQuery, selectorText } from "../client/workloads.ts";
-import { ENDPOINT_SLICES, readyEndpoints, SERVICE_NAME_LABEL } from "../model/endpoints.ts";
+import { ENDPOINT_SLICES, SERVICE_NAME_LABEL } from "../model/endpoints.ts";
 import { IngressHost } from "../ui/ingress-host.tsx";
 import {
   Badge,
@@ -22,6 +21,7 @@ import {
   problemText,
   TableCard,
 } from "../ui/parts.tsx";
+import { Diagnosis } from "./diagnosis.tsx";
 import { Pods } from "./pod-list.tsx";
 import { addressLink, portForwardCommand } from "./ports.tsx";
 import type { Summary } from "./summary-parts.ts";
@@ -63,6 +63,7 @@ const Endpoints = ({
 );
 
 export const service: Summary<core.Service> = {
+  Banner: Diagnosis,
   details(object) {
     const { metadata, spec = {} } = object;
     return [
@@ -154,38 +155,8 @@ const hasTls = ({ spec }: networking.Ingress, host: string): boolean =>
     ({ hosts = [] }) => hosts.includes(host) || hosts.includes(host.replace(/^[^.]+/, "*")),
   ) === true;
 
-function backendProblems(
-  source: networking.Ingress,
-  services: readonly core.Service[],
-  slices: readonly discovery.EndpointSlice[],
-): string[] {
-  const serving = new Set(
-    slices
-      .filter((slice) => readyEndpoints(slice).length > 0)
-      .map(({ metadata }) => metadata.labels?.[SERVICE_NAME_LABEL]),
-  );
-  const targets = services.map((each) => ({ ...each, apiVersion: "v1", kind: "Service" }));
-  const problems = referenceGraph([source, ...targets])
-    .links.filter(({ target }) => target.kind === "Service")
-    .flatMap(({ target: { name }, object, faults }) => {
-      if (faults.length > 0) return faults.map(({ message }) => message);
-      const isServing = serving.has(name) || (object as core.Service).spec.type === "ExternalName";
-      return isServing ? [] : `Service ${name} has no ready endpoints`;
-    });
-  return [...new Set(problems)];
-}
-
 export const ingress: Summary<networking.Ingress> = {
-  Banner({ object }) {
-    const services = useList<core.Service>("services", object.metadata.namespace, {}).value;
-    const slices = useList<discovery.EndpointSlice>(
-      ENDPOINT_SLICES,
-      object.metadata.namespace,
-      {},
-    ).value;
-    const problem = services && slices && backendProblems(object, services, slices).join("; ");
-    return problem ? <p role="alert">{problem}, so requests fail.</p> : null;
-  },
+  Banner: Diagnosis,
   details(object) {
     const { metadata, spec = {} } = object;
     return [

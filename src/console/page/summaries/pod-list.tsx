@@ -17,7 +17,7 @@ const MAX_ROWS = 50;
 const urgency = ({ tone }: Health): number => (tone === "bad" ? 0 : tone === "busy" ? 1 : 2);
 
 /** Failing pods first. */
-export const sortByUrgency = (pods: readonly core.Pod[]): { pod: core.Pod; health: Health }[] =>
+const sortByUrgency = (pods: readonly core.Pod[]): { pod: core.Pod; health: Health }[] =>
   pods
     .map((pod) => ({ pod, health: podHealth(pod, backend.now()) }))
     .sort((a, b) => urgency(a.health) - urgency(b.health));

@@ -23,7 +23,7 @@ function PodUsage({ pod: { metadata } }: { pod: core.Pod }) {
 }
 
 export const pod: Summary<core.Pod> = {
-  Banner: ({ object }) => <Diagnosis pod={object} />,
+  Banner: Diagnosis,
   details(object) {
     const { metadata, spec, status = {} } = object;
     return [

@@ -2,22 +2,13 @@
 // Summaries of PVCs, PersistentVolumes and StorageClasses.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
-import { useEvents } from "../ui/events.tsx";
 import { chips, keyValueChips, objectLink } from "../ui/parts.tsx";
+import { Diagnosis } from "./diagnosis.tsx";
 import { UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
 export const pvc: Summary<core.PersistentVolumeClaim> = {
-  Banner({ object }) {
-    // The reason why a PVC is not bound appears only in its Events, not in its status.
-    const [latest] = useEvents(object).value ?? [];
-    return object.status?.phase === "Pending" && latest ? (
-      <section class="card diagnosis busy">
-        <h2>The PVC is not bound</h2>
-        <p>{latest.message}</p>
-      </section>
-    ) : null;
-  },
+  Banner: Diagnosis,
   details: ({ spec, status }) => [
     ["Requested", spec?.resources?.requests?.storage],
     ["Capacity", status?.capacity?.storage],

@@ -5,8 +5,8 @@ import type * as batch from "../../../api/gen/batch/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { useList } from "../client/objects.ts";
-import { podQuery, selectorText, usePods, useRevisions } from "../client/workloads.ts";
-import { healthOf, needsAttention } from "../model/health.ts";
+import { podQuery, selectorText, useRevisions } from "../client/workloads.ts";
+import { healthOf } from "../model/health.ts";
 import { imagesOf, isControlledBy } from "../model/rollout.ts";
 import { formatAge } from "../model/text.ts";
 import {
@@ -23,33 +23,10 @@ import {
 import type { TabProps } from "../ui/tab.ts";
 import { Containers } from "./containers.tsx";
 import { Diagnosis } from "./diagnosis.tsx";
-import { Pods, sortByUrgency } from "./pod-list.tsx";
+import { Pods } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
 type Workload = apps.Deployment | apps.StatefulSet | apps.DaemonSet | apps.ReplicaSet | batch.Job;
-
-/** Shows the controller's failure condition, and the diagnosis of the least healthy pod. */
-function Banner({ kind, object }: TabProps<Workload>) {
-  const health = healthOf(kind.id, object);
-  const [worst] = sortByUrgency(
-    usePods(object.metadata.namespace, podQuery(kind, object)).value ?? [],
-  );
-  // A Job that has succeeded keeps the pods of its failed attempts.
-  const isComplete = health?.label === "Complete";
-  return (
-    <>
-      {health?.tone === "bad" && health.detail && (
-        <section class="card diagnosis bad">
-          <h2>{health.label}</h2>
-          <p>{health.detail}</p>
-        </section>
-      )}
-      {worst && !isComplete && needsAttention(worst.health) && (
-        <Diagnosis key={worst.pod.metadata.uid} pod={worst.pod} withName />
-      )}
-    </>
-  );
-}
 
 const Template = ({ of, owner }: { of: core.PodTemplateSpec | undefined; owner: KubeObject }) =>
   of?.spec ? <Containers spec={of.spec} namespace={owner.metadata.namespace} /> : null;
@@ -85,7 +62,7 @@ function Sections({ kind, object }: TabProps<Workload>) {
 }
 
 const workload = <T extends Workload>(details: (object: T) => readonly Field[]): Summary<T> => ({
-  Banner,
+  Banner: Diagnosis,
   details: (object) => [
     ...details(object),
     ["Images", chips(imagesOf(object.spec.template))],
@@ -190,6 +167,7 @@ export const job = workload<batch.Job>((object) => {
 });
 
 export const cronJob: Summary<batch.CronJob> = {
+  Banner: Diagnosis,
   details: ({ spec, status }) => [
     ["Schedule", <code>{spec.schedule}</code>],
     ["Time zone", spec.timeZone],

@@ -2,8 +2,8 @@
 // Events, of an object or a namespace.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { lastSeen, newestFirst } from "../../../api/rules/events.ts";
 import { type LoadResult, useList } from "../client/objects.ts";
-import { lastSeen, newestFirst } from "../model/events.ts";
 import { formatAge } from "../model/text.ts";
 import { ObjectLink, Table } from "./parts.tsx";
 

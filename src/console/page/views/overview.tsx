@@ -2,20 +2,20 @@
 // The health of the cluster, or of one namespace.
 
 import type * as core from "../../../api/gen/core/v1.ts";
-import { idOf, refOf } from "../../../api/rules/references/objects.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import { hasFailed } from "../../../api/rules/explain/explanation.ts";
+import { objectsOf } from "../../../api/rules/explain/observations.ts";
+import { idOf } from "../../../api/rules/references/objects.ts";
 import { getJson } from "../client/api.ts";
+import type { Diagnosis } from "../client/applications.ts";
 import type { Listing } from "../client/listing.ts";
 import { useLiveDiagnosis } from "../client/live-diagnosis.ts";
 import { useLoaded } from "../client/objects.ts";
-import { type Cause, causesOf, type Diagram } from "../model/applications/diagram.ts";
-import { objectsOf } from "../model/applications/snapshot.ts";
-import { backend } from "../model/backend.ts";
-import { healthOf, needsAttention } from "../model/health.ts";
+import { healthOf } from "../model/health.ts";
 import { titleOf } from "../model/kind.ts";
-import { reasonOf } from "../model/reasons.ts";
 import { EventTable } from "../ui/events.tsx";
 import { lazy } from "../ui/lazy.tsx";
-import { Card } from "../ui/parts.tsx";
+import { Badge, Card, objectLink, TableCard } from "../ui/parts.tsx";
 import { linkTo, useNamespace } from "../ui/route.ts";
 import { Attention, Unread } from "./attention.tsx";
 import { ApiHealth, ClusterHealth, StoreMembers } from "./store.tsx";
@@ -25,30 +25,30 @@ const LastHour = lazy(async () => (await import("./last-hour.tsx")).LastHour);
 
 const MAX_WARNINGS = 10;
 
+const isTroubled = (node: KubeObject): boolean => healthOf("nodes", node)?.tone !== "good";
+
 const tileKinds = ["nodes", "pods", "deployments.apps"];
 
-function Tile({ of: { kind, objects, namespace }, diagram }: { of: Listing; diagram: Diagram }) {
-  const states = [...objects.values()].flatMap(
-    (object) =>
-      diagram.boxes.get(idOf(object))?.health ??
-      diagram.podHealth.get(object) ??
-      healthOf(kind.id, object) ??
-      [],
-  );
-  const unhealthy = states.filter(needsAttention);
-  const inProgress = states.filter(({ isInProgress }) => isInProgress).length;
-  const tone = unhealthy.some((health) => health.tone === "bad") ? "bad" : "busy";
+function Tile({
+  of: { kind, objects, namespace },
+  diagnosis,
+}: {
+  of: Listing;
+  diagnosis: Diagnosis;
+}) {
+  const all = [...objects.values()];
+  const explained = all.flatMap((object) => diagnosis.explained.get(idOf(object)) ?? []);
+  const failed = (kind.id === "nodes" ? all.filter(isTroubled) : explained.filter(hasFailed))
+    .length;
   return (
     <li>
       <a class="card" href={linkTo(kind.id, kind.namespaced ? namespace : undefined)}>
         <span>{titleOf(kind)}</span>
         <strong>{objects.size}</strong>
-        {unhealthy.length > 0 ? (
-          <span
-            class={tone}
-          >{`${unhealthy.length} ${unhealthy.length === 1 ? "needs" : "need"} attention`}</span>
-        ) : inProgress > 0 ? (
-          <span>{inProgress} in progress</span>
+        {failed > 0 ? (
+          <span class="bad">{`${failed} ${failed === 1 ? "needs" : "need"} attention`}</span>
+        ) : explained.length > 0 ? (
+          <span>{explained.length} in progress</span>
         ) : (
           objects.size > 0 && <span class="good">All healthy</span>
         )}
@@ -57,14 +57,16 @@ function Tile({ of: { kind, objects, namespace }, diagram }: { of: Listing; diag
   );
 }
 
-function causesOfNode(node: core.Node): Cause[] {
-  const health = healthOf("nodes", node)!;
-  if (!needsAttention(health)) return [];
-  const id = idOf(node);
-  const tone = health.tone === "bad" ? "bad" : "busy";
-  const message = reasonOf("nodes", node, health, { pods: [], warnings: [], now: backend.now() });
-  return [{ tone, label: health.label, message, cause: id, boxes: [{ id, ref: refOf(node) }] }];
-}
+const TroubledNodes = ({ nodes }: { nodes: readonly core.Node[] }) => (
+  <TableCard
+    title="Nodes that need attention"
+    columns={["Node", "Status", "Details"]}
+    rows={nodes.filter(isTroubled).map((node) => {
+      const health = healthOf("nodes", node);
+      return [objectLink("Node", node.metadata.name), <Badge of={health} />, health?.detail];
+    })}
+  />
+);
 
 export function Overview() {
   const namespace = useNamespace();
@@ -73,9 +75,9 @@ export function Overview() {
     (signal) => getJson<{ gitVersion: string }>("/version", { signal }),
     [],
   );
-  const nodes = diagnosis ? objectsOf<core.Node>(diagnosis.snapshot, "/Node") : [];
+  const nodes = diagnosis ? objectsOf<core.Node>(diagnosis.observed.snapshot, "/Node") : [];
   const machines = useMachines(nodes);
-  const warnings = (diagnosis?.snapshot.events ?? [])
+  const warnings = (diagnosis?.observed.events ?? [])
     .filter(({ type }) => type === "Warning")
     .slice(0, MAX_WARNINGS);
   return (
@@ -93,13 +95,12 @@ export function Overview() {
         {diagnosis?.listings.map(
           (one) =>
             tileKinds.includes(one.kind.id) &&
-            !one.problem && <Tile key={one.kind.id} of={one} diagram={diagnosis.diagram} />,
+            !one.problem && <Tile key={one.kind.id} of={one} diagnosis={diagnosis} />,
         )}
         <UsageTiles machines={machines} />
       </ul>
-      {diagnosis && (
-        <Attention causes={[...nodes.flatMap(causesOfNode), ...causesOf(diagnosis.diagram)]} />
-      )}
+      <TroubledNodes nodes={nodes} />
+      {diagnosis && <Attention of={diagnosis.explanations} />}
       <LastHour />
       {warnings.length > 0 && (
         <Card title="Recent warnings" aside={<a href={linkTo("events", namespace)}>All events</a>}>

@@ -1,8 +1,13 @@
 // Groups pods by the workload that a user would edit.
 import type * as core from "../../../../api/gen/core/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../../../api/object.ts";
+import {
+  controllerOf,
+  objectsOf,
+  type Snapshot,
+  workloadKinds,
+} from "../../../../api/rules/explain/observations.ts";
 import { idOf, idOfRef, type ObjectRef, refOf } from "../../../../api/rules/references/objects.ts";
-import { objectsOf, type Snapshot, workloadKinds } from "./snapshot.ts";
 
 export interface Workload {
   readonly ref: ObjectRef;
@@ -13,18 +18,16 @@ export interface Workload {
   readonly pods: core.Pod[];
 }
 
-function controllerOf({ metadata }: KubeObject): ObjectRef | undefined {
-  const owner = metadata.ownerReferences?.find(
-    ({ controller, kind }) => controller && kind !== "Node",
-  );
+function controllerRefOf(object: KubeObject): ObjectRef | undefined {
+  const owner = controllerOf(object);
   if (!owner) return undefined;
   const { group } = parseApiVersion(owner.apiVersion);
-  return { group, kind: owner.kind, namespace: metadata.namespace, name: owner.name };
+  return { group, kind: owner.kind, namespace: object.metadata.namespace, name: owner.name };
 }
 
-/** A ReplicaSet's name reveals its Deployment, which spares a list of every revision. */
+/** A ReplicaSet's name reveals its Deployment, also before the ReplicaSet has been read. */
 function ownerOf(pod: core.Pod): ObjectRef | undefined {
-  const owner = controllerOf(pod);
+  const owner = controllerRefOf(pod);
   const suffix = `-${pod.metadata.labels?.["pod-template-hash"]}`;
   return owner?.kind === "ReplicaSet" && owner.name.endsWith(suffix)
     ? { ...owner, kind: "Deployment", name: owner.name.slice(0, -suffix.length) }
@@ -37,7 +40,7 @@ const createdAt = (object: KubeObject | undefined): string =>
 export function workloadsOf(snapshot: Pick<Snapshot, "objects">): Workload[] {
   const byId = new Map<string, Workload>();
   for (const object of objectsOf(snapshot, ...workloadKinds)) {
-    const owner = controllerOf(object);
+    const owner = controllerRefOf(object);
     const cronJob = owner?.kind === "CronJob" ? byId.get(idOfRef(owner)) : undefined;
     if (cronJob && createdAt(object) >= createdAt(cronJob.job)) cronJob.job = object;
     byId.set(idOf(object), cronJob ?? { ref: refOf(object), object, pods: [] });
@@ -51,12 +54,3 @@ export function workloadsOf(snapshot: Pick<Snapshot, "objects">): Workload[] {
   }
   return [...new Set(byId.values())];
 }
-
-/** One pod of each set of labels. The others add nothing to the graph of references. */
-export const samplePods = (pods: readonly core.Pod[]): core.Pod[] => [
-  ...new Map(pods.map((pod) => [JSON.stringify(pod.metadata.labels), pod])).values(),
-];
-
-/** The objects whose references are those of the workload. */
-export const templatesOf = ({ object, pods }: Workload): KubeObject[] =>
-  object ? [object] : samplePods(pods);

@@ -4,7 +4,7 @@ import type * as core from "../../../../api/gen/core/v1.ts";
 import { titleOf } from "../../../../api/rules/references/objects.ts";
 import { useMayGet } from "../../client/access.ts";
 import { useKinds } from "../../client/discover.ts";
-import type { Box, Problem } from "../../model/applications/diagram.ts";
+import { type Box, isFailure, type Problem } from "../../model/applications/diagram.ts";
 import { backend } from "../../model/backend.ts";
 import { podHealth } from "../../model/health.ts";
 import { Badge } from "../../ui/parts.tsx";
@@ -16,10 +16,10 @@ export const boxTitle = ({ ref, pods }: Box): string => (pods ? "Pods" : titleOf
 
 export const Sentences = ({ of }: { of: readonly Problem[] }) => (
   <>
-    {of.map(({ cause, tone, message }) => (
-      <p key={cause} class={`sentence ${tone}`}>
-        <strong>{tone === "bad" ? "Broken: " : "Warning: "}</strong>
-        {message.split(/(?<=\/)/).map((part) => [part, <wbr />])}
+    {of.map((problem) => (
+      <p key={problem.message} class={isFailure(problem) ? "sentence bad" : "sentence soft"}>
+        <strong>{isFailure(problem) ? "Failed: " : "In progress: "}</strong>
+        {problem.message.split(/(?<=\/)/).map((part) => [part, <wbr />])}
       </p>
     ))}
   </>

@@ -2,16 +2,13 @@
 // One application. The browser wraps its text first, and the measured boxes are then laid out.
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { LruCache } from "../../../../platform/model/lru-cache.ts";
-import type { Arrow, Box } from "../../model/applications/diagram.ts";
+import { type Arrow, type Box, isFailure } from "../../model/applications/diagram.ts";
 import type { Application } from "../../model/applications/split.ts";
 import { BoxContents, boxTitle, Sentences } from "./box.tsx";
 import { type Corner, type Layout, layOut, type Shape, type Size } from "./layout.ts";
 
 /** By shape. Most changes of a cluster move nothing. */
 const layouts = new LruCache<Layout>(500);
-
-const toneOf = ({ problems }: Arrow): string =>
-  problems.some(({ tone }) => tone === "bad") ? "bad" : (problems[0]?.tone ?? "");
 
 const positionAt = (corner: Corner | undefined) =>
   corner && { left: `${corner.left}px`, top: `${corner.top}px` };
@@ -132,7 +129,7 @@ export function Drawing({ application, namespace, show, onShown }: DrawingProps)
           {arrows.map((arrow, index) => (
             <path
               key={arrow.id}
-              class={`${arrow.carriesTraffic ? "traffic" : ""} ${toneOf(arrow)}`}
+              class={`${arrow.carriesTraffic ? "traffic" : ""} ${arrow.problems.some(isFailure) ? "bad" : ""}`}
               d={layout?.arrows[index]?.path}
             />
           ))}

@@ -4,7 +4,8 @@
 import { useMemo } from "preact/hooks";
 import { plural } from "../../../../platform/plural.ts";
 import { useLiveDiagnosis } from "../../client/live-diagnosis.ts";
-import { causesOf, problemsAt } from "../../model/applications/diagram.ts";
+import { isFailure, problemsAt } from "../../model/applications/diagram.ts";
+import { draw } from "../../model/applications/draw.ts";
 import { type Application, applicationsOf } from "../../model/applications/split.ts";
 import { FilterField } from "../../ui/parts.tsx";
 import { setQuery, useNamespace } from "../../ui/route.ts";
@@ -13,7 +14,7 @@ import { Drawing } from "./drawing.tsx";
 
 const MAX_APPLICATIONS = 200;
 
-const isBroken = ({ boxes }: Application): boolean => boxes.flatMap(problemsAt).length > 0;
+const isBroken = ({ boxes }: Application): boolean => boxes.flatMap(problemsAt).some(isFailure);
 
 function matches({ boxes }: Application, filter: string): boolean {
   const text = boxes
@@ -28,8 +29,11 @@ function matches({ boxes }: Application, filter: string): boolean {
 
 export function Applications({ query }: { query: URLSearchParams }) {
   const namespace = useNamespace();
-  const diagnosis = useLiveDiagnosis(namespace);
-  const all = useMemo(() => (diagnosis ? applicationsOf(diagnosis.diagram) : []), [diagnosis]);
+  const diagnosis = useLiveDiagnosis(namespace, ["configmaps", "secrets"]);
+  const all = useMemo(
+    () => (diagnosis ? applicationsOf(draw(diagnosis.observed, diagnosis.explained)) : []),
+    [diagnosis],
+  );
   const filter = query.get("filter") ?? "";
   const found = all.filter((application) => matches(application, filter));
   const shown = [...found.filter(isBroken), ...found.filter((each) => !isBroken(each))].slice(
@@ -55,8 +59,8 @@ export function Applications({ query }: { query: URLSearchParams }) {
         </div>
       </div>
       {diagnosis && <Unread of={diagnosis} />}
-      {diagnosis && <Attention causes={causesOf(diagnosis.diagram)} />}
-      {diagnosis?.snapshot.objects.has("/Pod") && all.length === 0 && (
+      {diagnosis && <Attention of={diagnosis.explanations} />}
+      {diagnosis?.observed.snapshot.objects.has("/Pod") && all.length === 0 && (
         <p class="empty">Found no workload, Service or Ingress.</p>
       )}
       <ul class="applications">
