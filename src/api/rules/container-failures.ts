@@ -12,8 +12,6 @@ export interface ContainerFailure {
    * 1".
    */
   description: string;
-  /** The messages of the kubelet or the container about the failure. */
-  messages: readonly string[];
   /**
    * The container instance whose log explains the failure; undefined if the container could not
    * start.
@@ -64,41 +62,27 @@ function failureOf(
   const isBackingOff = waiting?.reason === "CrashLoopBackOff";
   const ended = status.lastState?.terminated;
   const last = ended && (isBackingOff || !endedWithSandbox(pod, ended)) ? ended : undefined;
-  const nonEmpty = (...messages: (string | undefined)[]) =>
-    messages.filter((message): message is string => Boolean(message));
-  if (terminated)
-    return terminated.exitCode === 0 || endedWithSandbox(pod, terminated)
+  const times = status.restartCount === 1 ? "once" : `${status.restartCount} times`;
+  const restarts = status.restartCount > 0 ? ` and was restarted ${times}` : "";
+  if (terminated) {
+    const isServer =
+      (pod.spec.restartPolicy ?? "Always") === "Always" &&
+      isActive(pod) &&
+      pod.spec.containers.includes(container!);
+    return (terminated.exitCode === 0 && !isServer) || endedWithSandbox(pod, terminated)
       ? undefined
-      : {
-          description: describeExit(terminated, container),
-          messages: nonEmpty(terminated.message),
-          log: "current",
-        };
+      : { description: describeExit(terminated, container) + restarts, log: "current" };
+  }
   if (
     waiting?.reason &&
     !["ContainerCreating", "PodInitializing", "CrashLoopBackOff"].includes(waiting.reason)
   )
-    return {
-      description: `cannot start (${waiting.reason})`,
-      messages: nonEmpty(waiting.message),
-      log: undefined,
-    };
-  if (last && (waiting || now - Date.parse(last.finishedAt ?? "") < BACKOFF_RESET_MS)) {
-    const backoff = /^back-off (\S+)/.exec(waiting?.message ?? "")?.[1];
-    const times = status.restartCount === 1 ? "once" : `${status.restartCount} times`;
-    const description = `${describeExit(last, container)}${status.restartCount > 0 ? ` and was restarted ${times}` : ""}`;
-    return {
-      description,
-      messages: nonEmpty(
-        last.message,
-        backoff ? `The kubelet waits ${backoff} between restarts.` : waiting?.message,
-      ),
-      log: "previous",
-    };
-  }
+    return { description: `cannot start (${waiting.reason})`, log: undefined };
+  if (last && (waiting || now - Date.parse(last.finishedAt ?? "") < BACKOFF_RESET_MS))
+    return { description: describeExit(last, container) + restarts, log: "previous" };
   const isProbed = container?.readinessProbe ?? container?.startupProbe;
   return running && !status.ready && isProbed
-    ? { description: "is running but not ready", messages: [], log: "current" }
+    ? { description: "is running but not ready", log: "current" }
     : undefined;
 }
 

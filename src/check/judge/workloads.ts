@@ -68,14 +68,14 @@ function observe({ pods, replicaSets, events, claims }: ClusterState): Observati
 const UNFINISHED = /^(Running|Terminating|ProgressDeadlineExceeded)$/;
 
 /** The facts at the origin of an explanation, in the components' own words if there are any. */
-function causesOf(observed: Observations, { object, facts, causes }: Explanation): Cause[] {
+function causesOf(observed: Observations, explanation: Explanation): Cause[] {
+  const { object, facts, causes, isOutdated } = explanation;
   const pod = object.kind === "Pod" ? observed.find<core.Pod>(object) : undefined;
+  // An old ReplicaSet's failures are in the past, but a pod that its kubelet has rejected is not.
+  if (isOutdated && pod?.status?.phase !== "Failed") return [];
   const external = pod && externalCause(pod);
   if (external) return [{ message: external, isExternal: true }];
-  // An old ReplicaSet's failures are in the past.
-  const deeper = causes
-    .filter((cause) => !cause.isOutdated || cause.summary === "ended")
-    .flatMap((cause) => causesOf(observed, cause));
+  const deeper = causes.flatMap((cause) => causesOf(observed, cause));
   if (deeper.length > 0) return deeper;
   const own = facts.filter(({ reason }) => !UNFINISHED.test(reason));
   const reports = own.flatMap(({ report }) => report ?? []);

@@ -202,6 +202,15 @@ export function workloadCases(
       new RegExp(`exited with code ${code}\\b.*no column ${port}`, "s"),
       workload(anyServer(), shell(`echo no column ${port}; exit ${code}`)),
     ),
+    failed("no-server", /exited with code 0.*usage/s, workload(anyServer(), shell("echo usage"))),
+    failed(
+      "liveness",
+      /Liveness probe failed.*8080/s,
+      workload(anyServer(), {
+        ...serve(port),
+        livenessProbe: { ...probe(8080), failureThreshold: 1 },
+      }),
+    ),
     failed(
       "init-crash",
       new RegExp(`migrate exited with code ${code}\\b`),

@@ -151,6 +151,7 @@ describe.skipIf(lacks("chromium"))(`explanations with the seed ${seed}`, () => {
       await userOf(tab).navigate(`#/${[resource, group].filter(Boolean).join(".")}/${name}/${APP}`);
       const banner = tab.locator(".diagnosis");
       await eventually(async () => {
+        if (isVisited) await statusOf(name, port);
         const facts = withDistinctCauses(await explained(name)).flatMap((one) => one.facts);
         const sentences = facts.map(sentenceOf).map(comparable);
         const waited = await waitFor(client, kindOf(each), APP, () => false, {

@@ -78,7 +78,7 @@ function podWarnings(observed: Observations, pod: core.Pod): Fact[] {
 function probePortFacts(observed: Observations, pod: core.Pod, container: core.Container): Fact[] {
   const sockets = observed.snapshot.sockets?.[pod.metadata.uid!];
   const facts = new Map<number, Fact>();
-  for (const probe of [container.startupProbe, container.readinessProbe]) {
+  for (const probe of [container.startupProbe, container.readinessProbe, container.livenessProbe]) {
     const action = probe?.httpGet ?? probe?.tcpSocket ?? probe?.grpc;
     if (!sockets || !action || ("host" in action && action.host)) continue;
     const named = container.ports?.find(({ name }) => name === action.port)?.containerPort;
@@ -96,10 +96,10 @@ function failureFacts(
   pod: core.Pod,
   container: core.Container,
   { state = {}, lastState, ready }: core.ContainerStatus,
-  { description, messages, log }: ContainerFailure,
+  { description, log }: ContainerFailure,
 ): Fact[] {
   const text = `Container ${container.name} ${description}`;
-  if (!log) return [{ reason: state.waiting!.reason!, text, report: messages[0] }];
+  if (!log) return [{ reason: state.waiting!.reason!, text, report: state.waiting!.message }];
   const fieldPath = containerFieldPath(pod, container.name);
   const warnings = observed
     .warningsOf(pod)
@@ -127,7 +127,7 @@ function failureFacts(
       log: { container: container.name, previous: log === "previous" },
     },
     ...newestOfEach(warnings.filter(holds)),
-    ...(isUnready ? probePortFacts(observed, pod, container) : []),
+    ...(state.running ? probePortFacts(observed, pod, container) : []),
   ];
 }
 

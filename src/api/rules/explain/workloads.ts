@@ -5,7 +5,7 @@ import type * as core from "../../gen/core/v1.ts";
 import type { KubeObject } from "../../object.ts";
 import { condition } from "../conditions.ts";
 import { isSeenSince } from "../events.ts";
-import { isActive, isTerminal } from "../pods.ts";
+import { isActive, isTerminal, isTerminating } from "../pods.ts";
 import { type Explanation, explanationOf, type Fact, factOfEvent } from "./explanation.ts";
 import { controllerOf, type Observations } from "./observations.ts";
 import { explainPod } from "./pods.ts";
@@ -77,7 +77,6 @@ export function explainWorkload(
     .sort((a, b) => revisionOf(b) - revisionOf(a));
   const shortfall = rolloutShortfall(workload);
   const pods = podsOf(observed, current);
-  const old = earlier.flatMap((set) => podsOf(observed, set));
   const causes = explainPods(observed, pods.filter(isActive));
   if (!shortfall)
     return causes.length > 0 ? explanationOf(workload, "rolled out", [], causes) : undefined;
@@ -88,16 +87,21 @@ export function explainWorkload(
   const ended = newestOf(pods.filter(isTerminal));
   const isReplaced = (pod: core.Pod): boolean =>
     pods.some((other) => other.status?.phase === "Running" && createdAt(other) >= createdAt(pod));
-  const others = [...pods.filter((pod) => !isActive(pod)), ...old].filter(
-    (pod) => !isTerminal(pod) || (pod === ended && !isReplaced(pod)),
-  );
+  const leaving = pods.filter((pod) => isTerminating(pod) || (pod === ended && !isReplaced(pod)));
   const facts = [
     ...deadlineFacts(workload as apps.Deployment),
     ...refusalFacts(observed, current, wanted),
     ...rejectionFacts(observed, workload),
   ];
-  const all = [...causes, ...explainPods(observed, others).map(outdated)];
-  return explanationOf(workload, shortfall, facts, all);
+  const old = earlier.flatMap((set) => podsOf(observed, set)).filter((pod) => !isTerminal(pod));
+  const others = [
+    ...explainPods(observed, leaving),
+    ...explainPods(observed, old).map((each) => ({
+      ...each,
+      summary: `${each.summary}, of an earlier revision`,
+    })),
+  ];
+  return explanationOf(workload, shortfall, facts, [...causes, ...others.map(outdated)]);
 }
 
 /** The condition that says that a Job has failed. FailureTarget comes before its pods have stopped. */

@@ -10,13 +10,13 @@ import {
   containerFailures,
   endedWithSandbox,
 } from "../../../api/rules/container-failures.ts";
-import { plural } from "../../../platform/plural.ts";
 import { backend } from "./backend.ts";
 import { parseDuration, type Tone, toneOf } from "./text.ts";
 
 export interface Health {
   label: string;
   tone: Tone;
+  /** Only for a node. */
   detail?: string;
 }
 
@@ -84,24 +84,21 @@ export function lastExitOf(pod: core.Pod): number {
 
 export function podHealth(pod: core.Pod, now: number): Health {
   if (pod.metadata.deletionTimestamp) return { label: "Terminating", tone: "busy" };
-  const { reason, restarts } = summarizePod(pod);
+  const { reason } = summarizePod(pod);
   const isReady = conditionOf(pod, "Ready") !== undefined;
-  const unscheduled = conditionOf(pod, "PodScheduled", "False");
   const tone = podTone(reason || "Pending", isReady, now - lastExitOf(pod));
   // Containers that ended with their node have not failed.
   if (tone === "bad" && !isFinished(pod) && containerFailures(pod, now).length === 0)
     return { label: reason, tone: "busy" };
   if (reason === "Running" && tone !== "good")
-    return isReady
-      ? { label: "Restarted", tone, detail: plural(restarts, "restart") }
-      : { label: "Not ready", tone };
-  return { label: reason || "Pending", tone, detail: unscheduled?.message ?? pod.status?.message };
+    return { label: isReady ? "Restarted" : "Not ready", tone };
+  return { label: reason || "Pending", tone };
 }
 
 function replicasHealth(object: KubeObject, ready = 0, desired = 1): Health {
   const failure = conditionOf(object, "Progressing", "False");
   const label = `${ready}/${desired} ready`;
-  if (failure) return { label: failure.reason ?? label, tone: "bad", detail: failure.message };
+  if (failure) return { label: failure.reason ?? label, tone: "bad" };
   if (desired === 0) return { label: "No replicas", tone: undefined };
   return { label, tone: ready >= desired ? "good" : "busy" };
 }
@@ -112,14 +109,11 @@ function workloadHealth(object: apps.Deployment | apps.StatefulSet): Health {
   // Enough ready pods do not mean that the rollout is complete: they may all belong to the previous
   // revision.
   const old = (status?.replicas ?? 0) - (status?.updatedReplicas ?? 0);
-  return health.tone === "good" && old > 0
-    ? { label: "Updating", tone: "busy", detail: `${plural(old, "pod")} of an older revision` }
-    : health;
+  return health.tone === "good" && old > 0 ? { label: "Updating", tone: "busy" } : health;
 }
 
 function jobHealth(job: batch.Job): Health {
-  const failed = conditionOf(job, "Failed");
-  if (failed) return { label: "Failed", tone: "bad", detail: failed.message };
+  if (conditionOf(job, "Failed")) return { label: "Failed", tone: "bad" };
   if (conditionOf(job, "Complete")) return { label: "Complete", tone: "good" };
   if (job.spec.suspend) return { label: "Suspended", tone: undefined };
   return job.status?.failed
@@ -155,7 +149,7 @@ function genericHealth(object: KubeObject): Health | undefined {
     ready &&
     (ready.status === "True"
       ? { label: "Ready", tone: "good" }
-      : { label: "Not ready", tone: "busy", detail: ready.message })
+      : { label: "Not ready", tone: "busy" })
   );
 }
 

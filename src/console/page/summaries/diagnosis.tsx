@@ -99,6 +99,9 @@ function LiveDiagnosis({ kind, object }: TabProps) {
   ) : null;
 }
 
-/** The page of an object that is green does not read its whole namespace. */
-export const Diagnosis = (props: TabProps) =>
-  healthOf(props.kind.id, props.object)?.tone === "good" ? null : <LiveDiagnosis {...props} />;
+/** A green object has nothing to explain, unless it has pods, which may have restarted. */
+export function Diagnosis(props: TabProps) {
+  const { kind, object } = props;
+  const isSound = healthOf(kind.id, object)?.tone === "good" && kind.group !== "apps";
+  return isSound ? null : <LiveDiagnosis {...props} />;
+}

@@ -3,9 +3,9 @@
 
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { hasFailed } from "../../../api/rules/explain/explanation.ts";
+import { hasFailed, withCauses } from "../../../api/rules/explain/explanation.ts";
 import { objectsOf } from "../../../api/rules/explain/observations.ts";
-import { idOf } from "../../../api/rules/references/objects.ts";
+import { idOf, idOfRef } from "../../../api/rules/references/objects.ts";
 import { getJson } from "../client/api.ts";
 import type { Diagnosis } from "../client/applications.ts";
 import type { Listing } from "../client/listing.ts";
@@ -38,8 +38,12 @@ function Tile({
 }) {
   const all = [...objects.values()];
   const explained = all.flatMap((object) => diagnosis.explained.get(idOf(object)) ?? []);
-  const failed = (kind.id === "nodes" ? all.filter(isTroubled) : explained.filter(hasFailed))
-    .length;
+  // A pod that its Job retries needs no attention.
+  const failures = withCauses(diagnosis.explanations.filter(hasFailed)).filter(hasFailed);
+  const ids = new Set(failures.map(({ object }) => idOfRef(object)));
+  const failed = all.filter(
+    kind.id === "nodes" ? isTroubled : (each) => ids.has(idOf(each)),
+  ).length;
   return (
     <li>
       <a class="card" href={linkTo(kind.id, kind.namespaced ? namespace : undefined)}>
