@@ -247,6 +247,12 @@ describe("requests", () => {
     ["found no endpoint", [...site(0), unserved], {}, "failed"],
     ["found no endpoint before there was one", [...site(1), unserved], {}, undefined],
     ["found no endpoint before a success", [...site(0), unserved, recovery(995)], {}, undefined],
+    [
+      "found no endpoint with its port",
+      [...app("a"), ingress, { ...slice(1), ports: [] } as KubeObject, unserved],
+      {},
+      "failed",
+    ],
     ["never came, and no pod is wanted", site(0), {}, undefined],
   ])("the verdict if the last one %s", (_, objects, sockets, verdict) => {
     expect(told(objects, { sockets })[0]).toBe(verdict!);

@@ -106,6 +106,14 @@ const ranAt = ({ status }: core.Pod, event: core.Event): boolean =>
     ({ state }) => state?.running && isSeenSince(event, state.running.startedAt),
   );
 
+/** Whether a route leads to a port without a ready endpoint. That of an ExternalName never has one. */
+function hasEmptyPort(observed: Observations, service: core.Service, ready: Endpoint[]): boolean {
+  const served = new Set(ready.filter(({ port }) => port).map(({ portName }) => portName));
+  const isEmpty = ({ name = "" }: core.ServicePort): boolean =>
+    !served.has(name) && routesTo(observed, service, name).length > 0;
+  return ready.length === 0 || (service.spec.ports ?? []).some(isEmpty);
+}
+
 /** The Ingress proxy's last failure, until it reaches the endpoint or the endpoint changes. */
 function requestFacts(observed: Observations, service: core.Service, ready: Endpoint[]): Fact[] {
   const events = routesTo(observed, service)
@@ -122,7 +130,7 @@ function requestFacts(observed: Observations, service: core.Service, ready: Endp
     const isRefused = cause.includes("connection refused");
     const holds = endpoint
       ? (!endpoint.pod || ranAt(endpoint.pod, event)) && !(isRefused && listens(endpoint))
-      : host === service.spec.externalName && ready.length === 0;
+      : host === service.spec.externalName && hasEmptyPort(observed, service, ready);
     if (!holds) continue;
     // The proxy takes a refused request to the next endpoint.
     const isRetried =
