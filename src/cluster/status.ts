@@ -13,6 +13,7 @@ import {
   readBackupRecord,
   waitingVolumeProblems,
 } from "./health/backups.ts";
+import { blockedPortProblems } from "./health/blocked-ports.ts";
 import { firewallProblems } from "./health/conflicts.ts";
 import {
   certificateFileProblems,
@@ -179,6 +180,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       ...findingProblems(components),
       ...findingProblems([{ node: "this machine", findings: s.firewall?.findings ?? [] }]),
       ...problems,
+      ...(await blockedPortProblems({ ...s.cluster, server: s.server })),
       // Only this process may be able to read the firewall.
       ...(isFailing ? await firewallProblems(s.cluster) : []),
     ],

@@ -15,6 +15,7 @@ import {
 } from "../cluster/doctor/finding.ts";
 import { nodeRules } from "../cluster/doctor/node-checks.ts";
 import { gatherNodeFacts } from "../cluster/doctor/node-facts.ts";
+import { blockedPortProblems } from "../cluster/health/blocked-ports.ts";
 import { conflictProblems } from "../cluster/health/conflicts.ts";
 import {
   checkDataDirFiles,
@@ -212,10 +213,15 @@ async function checksOf(dir: DataDir): Promise<Check[]> {
   const problems = withoutDuplicates([
     ...(await clusterProblems(dir).catch(unlessRefused)),
     ...(networks ? await conflictProblems(networks).catch(unlessRefused) : []),
+    ...(networks ? await blockedPortProblems(networks).catch(unlessRefused) : []),
   ]);
   // The row for the firewall judges only the chains that a cluster opens.
   const isContradicted = ({ name, state }: Check): boolean =>
-    name === "firewall" && state === "ok" && problems.some((p) => p.code === "FirewallConflict");
+    name === "firewall" &&
+    state === "ok" &&
+    problems.some(({ code }) =>
+      ["FirewallConflict", "PortBlocked", "PortWillClose"].includes(code),
+    );
   const advice = isLinux
     ? [...(decision?.facts ? [] : await nodeAdvice(dir)), ...evaluate(await gatherFacts(dir))]
     : [notLinux];
@@ -225,7 +231,7 @@ async function checksOf(dir: DataDir): Promise<Check[]> {
     ...advice.map(
       (check): Check =>
         isContradicted(check)
-          ? { ...check, state: "warning", message: "has a conflicting rule, shown below" }
+          ? { ...check, state: "warning", message: "needs attention, as shown below" }
           : check,
     ),
     ...problems.map(asCheck),

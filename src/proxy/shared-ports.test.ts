@@ -112,5 +112,5 @@ test("ports are claimed again only after a change that can matter", () => {
     return seen.claims.splice(0).length;
   });
   expect(counts).toEqual([1, 0, 1, 0, 1]);
-  expect(seen.listeners[0]).toMatchObject({ port: 30080, others: "anyone", yields: true });
+  expect(seen.listeners[0]).toMatchObject({ port: 30080, access: "relayed", yields: true });
 });

@@ -8,7 +8,7 @@ import {
   type Endpoint,
   INGRESS_CONTROLLER,
   type PortClaim,
-  publicListener,
+  servingListener,
 } from "../network/model/ports.ts";
 import { addressesOf } from "./family.ts";
 import { isProxied, type ServicePort } from "./service-ports.ts";
@@ -104,7 +104,7 @@ export class SharedPorts {
   setSockets(sockets: readonly Endpoint[]): void {
     this.#claims.listen(
       "services",
-      sockets.map((socket) => publicListener("a Service", socket)),
+      sockets.map((socket) => servingListener("a Service", "relayed", socket)),
     );
   }
 

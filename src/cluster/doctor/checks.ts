@@ -39,7 +39,7 @@ const rules: readonly Rule<Facts>[] = [
       return firewall.length === 0
         ? ok("allows pod traffic")
         : ok(
-            `${firewall.join(", ")} would stop pods; a running cluster allows its own traffic and what you publish there, unless a rule of yours drops it. Pods reach no other port of this machine until you open it`,
+            `${firewall.join(", ")} would stop pods; a running cluster allows its own traffic, node ports, host ports and load balancers there. Your rules decide about all other ports`,
           );
     },
   },

@@ -18,6 +18,7 @@ import { distributionOf } from "../model/distribution.ts";
 import { memberDirs } from "../model/members.ts";
 import { isError, type Problem, problem } from "../model/problems.ts";
 import { type ClusterStatus, fetchStatus, statusSocketPath } from "../processes/status-socket.ts";
+import { blockedPortProblems } from "./blocked-ports.ts";
 import { firewallProblems, routingProblems } from "./conflicts.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
 import { admissionProblems, apiServiceProblems } from "./extensions.ts";
@@ -153,6 +154,8 @@ export async function checkRunningCluster(
     ...(client?.problems ?? []),
     ...(observed?.problems ?? []),
     ...(await routing),
+    // Its main process cannot see the machine's firewall.
+    ...(cluster.isolateNodes || cluster.rootless ? await blockedPortProblems(cluster) : []),
     ...(suspectsFirewall ? await firewallProblems(cluster, silent.map(urlPort)) : []),
   ]);
   const notTested = cluster.worker

@@ -23,7 +23,7 @@ export interface Verdict {
   errors: Problem[];
   /** The errors that do not wait for the user's next step. */
   failures: Problem[];
-  /** What `up` has left running from another kubun version, and other programs' conflicting rules. */
+  /** What `up` has left running from another kubun version, and other programs' rules in its way. */
   warnings: Problem[];
   /**
    * Whether a part of the cluster itself has not started. Other errors, such as a machine that is
@@ -50,7 +50,7 @@ export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed
   const warnings = [
     ...versionProblems(cluster, components),
     ...routing,
-    ...problems.filter(({ code }) => code === "FirewallConflict"),
+    ...problems.filter(({ code }) => code === "FirewallConflict" || code === "PortBlocked"),
   ];
   const failures = failuresAmong(errors, nodeNames(cluster));
   return { errors, failures, warnings, isIncomplete, hasFailed };

@@ -11,6 +11,7 @@ import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { readmitNode } from "../../controllers/nodejoin/removal.ts";
+import { openCommands } from "../../network/firewall/blocked-ports.ts";
 import { writeDurable } from "../../platform/files.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { urlPort } from "../../platform/url-port.ts";
@@ -73,12 +74,14 @@ function locateEtcdFiles(dir: DataDir, etcd: EtcdSettings): EtcdSettings {
   return { ...etcd, caFile, certFile, keyFile };
 }
 
+const ETCD_PEER_PORT = 2380;
+
 async function checkEtcd(dir: DataDir, endpoints: readonly string[], name: string): Promise<void> {
   const etcd = new EtcdMembers(endpoints, etcdClientTls(dir));
   const members = await etcd.list().catch((error: Error) => {
     const ports = new Set(endpoints.map(urlPort));
     throw new Error(
-      `${error.message}: a firewall may block TCP port ${[...ports].join(", ")}; also check 'kubun status' on those machines`,
+      `${error.message}: a firewall may block TCP port ${[...ports].join(", ")}; also check 'kubun status' on those machines. To open the ports, run one of these there:${openCommands([...ports, ETCD_PEER_PORT])}`,
     );
   });
   await checkVoters(etcd, members, { name, peerUrl: "" });

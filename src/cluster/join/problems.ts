@@ -1,5 +1,6 @@
 // Messages that explain why a machine cannot join a cluster.
 import { minorOf, nearestVersion, releaseOf } from "../../api/version.ts";
+import { openCommands } from "../../network/firewall/blocked-ports.ts";
 import { causeOfRequestError } from "../../platform/http/request-error.ts";
 import { urlPort } from "../../platform/url-port.ts";
 
@@ -51,10 +52,11 @@ export function connectionProblem(server: string, error: Error): string {
   const port = urlPort(server);
   const { code = "" } = error as NodeJS.ErrnoException;
   const cannot = `cannot reach the API server at ${server}`;
+  const toOpen = `. To open the port, run one of these on that machine:${openCommands([port])}`;
   if (/^(ENOTFOUND|EAI_|DNS)/.test(code)) return `${cannot}: the name ${hostname} does not resolve`;
   if (error.name === "TimeoutError" || code === "ETIMEDOUT")
-    return `${cannot}: the connection timed out; a firewall may block TCP port ${port}, or that machine is down`;
+    return `${cannot}: the connection timed out; a firewall may block TCP port ${port}, or that machine is down${toOpen}`;
   if (/^(ECONNREFUSED|E\w+UNREACH)$/.test(code))
-    return `${cannot}: the connection was refused or has no route; check that the cluster runs, and that no firewall blocks TCP port ${port}`;
+    return `${cannot}: the connection was refused or has no route; check that the cluster runs, and that no firewall blocks TCP port ${port}${toOpen}`;
   return `${cannot}: ${causeOfRequestError(error)}; check that TCP port ${port} leads to it`;
 }

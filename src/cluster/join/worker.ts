@@ -15,6 +15,7 @@ import { cgroupPids, cgroupsError } from "../../platform/linux/cgroup.ts";
 import { logger } from "../../platform/log.ts";
 import { pollUntil, retry, withTimeout } from "../../platform/time/wait.ts";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
+import { blockedPortProblems } from "../health/blocked-ports.ts";
 import { certificateProblems, diskProblems, runDirProblems } from "../health/data-dir.ts";
 import { ownNodeProblems } from "../health/nodes.ts";
 import { componentProblem, findingProblems, nodeRows } from "../health/report.ts";
@@ -169,6 +170,7 @@ async function statusOf(
       ),
       ...problems,
       ...findingProblems(components),
+      ...(await blockedPortProblems(cluster)),
       ...components.filter(({ healthy }) => !healthy).map(componentProblem),
     ],
   };

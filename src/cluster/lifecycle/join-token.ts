@@ -5,7 +5,7 @@ import { familyOf, joinHostPort } from "../../api/rules/ip.ts";
 import { ignoreNotFound } from "../../api/status.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { configMaps, resource } from "../../client/resources.ts";
-import { listBlockingChains } from "../../network/firewall/firewall.ts";
+import { API_SERVER } from "../../network/model/ports.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import {
@@ -13,6 +13,7 @@ import {
   newBundleKey,
   uploadBundle,
 } from "../control-plane/machines/bundle.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
 import {
   clusterInfo,
   fetchSettings,
@@ -27,6 +28,7 @@ import {
   type TokenOptions,
 } from "../credentials/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../credentials/tokens/text.ts";
+import { blockedPortProblems } from "../health/blocked-ports.ts";
 import { API_SERVER_NAME } from "../join/connection.ts";
 import { bundleOf, checkCanAddControlPlane, prepareForPeers } from "../join/control-plane-token.ts";
 import { isOwnAddress, nodeAddress } from "../machine/address.ts";
@@ -35,7 +37,6 @@ import { boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { multiMachineConflict } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { isRoot } from "../model/owner.ts";
 import { remedy } from "../model/remedy.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { providerOf } from "../providers/choose.ts";
@@ -100,16 +101,19 @@ async function waitUntilReachable(config: RestConfig, server: string): Promise<v
 }
 
 /**
- * Warns if the firewall drops incoming connections, because kubun opens no port to machines that
- * have not joined.
+ * kubun opens no port to machines that have not joined.
+ * @param etcdPorts those that a new control plane needs too
  */
-async function warnIfFirewalled(server: string): Promise<void> {
-  const closed = isRoot() ? await listBlockingChains().catch(() => []) : [];
-  const input = closed.find((chain) => /input/i.test(chain));
-  if (input)
-    note(
-      `This machine's firewall (${input}) drops incoming connections by default: allow TCP port ${urlPort(server)} for the new machine.`,
-    );
+async function noteBlockedPorts(
+  cluster: ClusterFile,
+  server: string,
+  etcdPorts: readonly number[],
+): Promise<void> {
+  const owner = etcdPorts.length > 0 ? `${API_SERVER} and etcd` : API_SERVER;
+  const address = hostOf(server);
+  const ports = [urlPort(server), ...etcdPorts].map((port) => ({ owner, port, address }));
+  for (const { message, remedy } of await blockedPortProblems(cluster, ports))
+    note(`The new machine may not get through: ${message}\n  → ${remedy}`);
 }
 
 export interface AdminSession {
@@ -156,7 +160,6 @@ export async function issueJoinToken(
   await publishClusterInfo(api, server, config.ca!);
   await waitUntilReachable(config, server);
   if (!wasListening) note(`The API server now also listens on ${server}.`);
-  await warnIfFirewalled(server);
   if (cluster.runtime === "none")
     note(
       "A cluster with --control-plane-only has no DNS server and no default StorageClass for the pods of other machines.",
@@ -164,6 +167,8 @@ export async function issueJoinToken(
   for (const { id, expires } of await listTokens(api))
     if (expires !== undefined && expires < Date.now()) await revokeToken(api, id);
   if (isControlPlane) await prepareForPeers(dir, cluster, api);
+  const etcdPorts = isControlPlane ? readMembership(dir)?.ports : undefined;
+  await noteBlockedPorts(cluster, server, Object.values(etcdPorts ?? {}));
   const token = await createToken(api, {
     ttl,
     description,

@@ -31,13 +31,13 @@ const overlay = (...ports: number[]) =>
     underlayRequirements: { ports: ports.map((port) => ({ protocol: "udp", port })) },
   }) as unknown as PodNetwork;
 
-/** Such as "192.0.2.1:6443 anyone". */
+/** Such as "192.0.2.1:10249 closed". */
 const texts = (listeners: readonly Listener[]): string[] =>
-  listeners.map(({ address, port, others, yields }) =>
-    [address ? `${address}:${port}` : port, others, yields && "yields"].filter(Boolean).join(" "),
+  listeners.map(({ address, port, access, yields }) =>
+    [address ? `${address}:${port}` : port, access, yields && "yields"].filter(Boolean).join(" "),
   );
 
-const closed = (...ports: number[]) => ports.map((port) => `${port} nobody`);
+const closed = (...ports: number[]) => ports.map((port) => `${port} closed`);
 const idleEtcd = ["2379 yields", "2380 yields"];
 const monitoring = closed(10257, 10259, 9153, 10290);
 const ofNode = ["10250", ...closed(10249, 10256)];
@@ -45,10 +45,6 @@ const ofNode = ["10250", ...closed(10249, 10256)];
 test.each<[object, string[]]>([
   [{}, ["6443", ...idleEtcd]],
   [{ port: 0, bindAddress: "0.0.0.0" }, idleEtcd],
-  [{ bindAddress: "127.0.0.1" }, ["6443", ...idleEtcd]],
-  [{ bindAddress: undefined }, ["6443", ...idleEtcd]],
-  [{ bindAddress: "0.0.0.0" }, ["6443", "6443 anyone", ...idleEtcd]],
-  [{ bindAddress: "192.0.2.1" }, ["6443", "192.0.2.1:6443 anyone", ...idleEtcd]],
   [{ controlPlanes: 3 }, ["6443", "2379", "2380"]],
   [{ joinedControlPlane: {} }, ["6443", "2379", "2380"]],
   [{ registryPort: 5000 }, ["6443", ...idleEtcd]],

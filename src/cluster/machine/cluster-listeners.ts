@@ -5,6 +5,7 @@ import { metricsPorts, PROXY_HEALTH_PORT } from "../../api/rules/metrics-ports.t
 import { METRICS_PORT } from "../../gateway/settings.ts";
 import { PortClaims } from "../../network/guard/port-claims.ts";
 import {
+  API_SERVER,
   INGRESS_CONTROLLER,
   isLoopback,
   type Listener,
@@ -13,7 +14,6 @@ import {
 import { type PodNetwork, wireGuardRequirements } from "../../network/pod-network.ts";
 import { readText } from "../../platform/files.ts";
 import { hostOf, urlPort } from "../../platform/url-port.ts";
-import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import { heldIngressPorts } from "../model/ingress-ports.ts";
 import { firstNodeIp } from "../model/node-layout.ts";
@@ -24,7 +24,7 @@ export const KUBELET_PORT = 10250;
 const tcp = (owner: string, ...ports: number[]): Listener[] =>
   ports.map((port) => ({ owner, protocol: "tcp", port }));
 
-const unauthenticated = (listener: Listener): Listener => ({ ...listener, others: "nobody" });
+const unauthenticated = (listener: Listener): Listener => ({ ...listener, access: "closed" });
 
 export const kubeletListener = (port: number): Listener => tcp("the kubelet", port)[0]!;
 
@@ -43,9 +43,8 @@ export const proxyListeners: readonly Listener[] = tcp(
 ).map(unauthenticated);
 
 function controlPlaneListeners(cluster: ClusterFile, hasNode: boolean): Listener[] {
-  const { port, bindAddress = "", controlPlanes = 1 } = cluster;
-  const api = port ? tcp("the API server", port) : [];
-  const isPublished = isWildcard(bindAddress) || boundAddress(cluster) !== undefined;
+  const { port, controlPlanes = 1 } = cluster;
+  const api = port ? tcp(API_SERVER, port) : [];
   const monitoring = [
     ...tcp("kube-controller-manager", metricsPorts["kube-controller-manager"]),
     ...tcp("kube-scheduler", metricsPorts["kube-scheduler"]),
@@ -56,9 +55,6 @@ function controlPlaneListeners(cluster: ClusterFile, hasNode: boolean): Listener
   return [
     ...api,
     ...savedRegistryPorts(cluster).map(registryListener),
-    ...(isPublished ? api : []).map(
-      (listener): Listener => ({ ...listener, ...onAddress(bindAddress), others: "anyone" }),
-    ),
     // Any control plane may get peers, but until then a pod may use etcd's ports.
     ...tcp("etcd", 2379, 2380).map((l): Listener => (hasPeers ? l : { ...l, yields: true })),
     ...(hasNode && !cluster.hasLoopbackMetrics ? monitoring.map(unauthenticated) : []),
@@ -128,7 +124,7 @@ export const peerControlPlaneListeners = (
   remotely(cidr, [...apiListeners(apiServer), ...tcp("etcd", 2379, 2380), ...metricsListeners]);
 
 const apiListeners = (apiServer: string | undefined): Listener[] =>
-  apiServer ? tcp("the API server", urlPort(new URL(`https://${apiServer}`))) : [];
+  apiServer ? tcp(API_SERVER, urlPort(new URL(`https://${apiServer}`))) : [];
 
 const metricsListeners = Object.entries(metricsPorts).flatMap(([name, port]) => tcp(name, port));
 

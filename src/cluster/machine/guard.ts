@@ -3,9 +3,11 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Family, nthAddressInCidr } from "../../api/rules/ip.ts";
 import { ALLOW_UNENFORCED_POLICIES } from "../../api/rules/proxy-mode.ts";
+import { hasOldNeighbor } from "../../migrations/cluster/old-guard.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { findBackend, Guard, type GuardBackend } from "../../network/guard/guard.ts";
 import type { GuardSettings } from "../../network/model/model.ts";
+import { API_SERVER } from "../../network/model/ports.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { logger } from "../../platform/log.ts";
 import { serviceLink } from "../../proxy/userspace-names.ts";
@@ -15,6 +17,7 @@ import { firstNodeAddress, guardTable, proxyTable } from "../model/node-layout.t
 import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isInClusterNamespaces, isRootless } from "../model/user.ts";
 import { claimListeners, listenersOf, listenersOn, nodeListeners } from "./cluster-listeners.ts";
+import { machineSockets } from "./machine-sockets.ts";
 import { originalSettings } from "./sysctls.ts";
 
 const NO_FIREWALL =
@@ -38,8 +41,16 @@ function guardSettings(cluster: ClusterFile, machine: GuardedMachine): GuardSett
   const podCidrs = hasNode ? cidrsOf(spec, "podCidr") : [];
   // Every node turns on the forwarding of IPv4.
   const families: Family[] = hasIPv6(spec) ? ["IPv4", "IPv6"] : ["IPv4"];
+  const listeners = listenersOf(cluster, machine.networks);
+  // Nodes and replicas need it at once, and would otherwise wait for the guard to find the socket.
+  const onHostBridge = listeners.flatMap((listener) =>
+    listener.owner === API_SERVER && machine.hostCidr
+      ? { ...listener, address: nthAddressInCidr(machine.hostCidr, 1) }
+      : [],
+  );
   return {
     families,
+    dataDir: cluster.path ?? "",
     links: [
       ...machine.links,
       ...underlays.flatMap((underlay) => underlay.links?.(cluster.id) ?? []),
@@ -56,14 +67,23 @@ function guardSettings(cluster: ClusterFile, machine: GuardedMachine): GuardSett
     allowedSources: spec.allowFrom ?? [],
     nodeIp: cluster.worker?.address ?? firstNodeAddress(cluster),
     nodeAddresses: machine.podCidrs.map((cidr) => nthAddressInCidr(cidr, 1)),
-    listeners: listenersOf(cluster, machine.networks),
+    listeners: [...listeners, ...onHostBridge],
   };
 }
 
 type GuardedHost = Pick<ClusterFile, "id" | "runDir" | "hasSeparateComponents">;
 
 export const newGuard = (host: GuardedHost): Guard =>
-  new Guard({ clusterId: host.id, name: guardTable(host), runDir: host.runDir, originalSettings });
+  new Guard({
+    clusterId: host.id,
+    name: guardTable(host),
+    runDir: host.runDir,
+    originalSettings: (families) => ({
+      ...originalSettings(families),
+      ...(hasOldNeighbor(host.runDir) && { unforwarded: [] }),
+    }),
+    sockets: machineSockets,
+  });
 
 /** Throws a UsageError if the kernel has no firewall, unless the user has chosen to do without. */
 export async function chooseBackend(

@@ -106,6 +106,17 @@ export const problemKinds = {
     remedy: () =>
       "delete that rule, or accept the cluster's CIDRs before it, in the firewall or VPN that added it",
   },
+  PortBlocked: {
+    severity: "warning",
+    message: (ports) => `no rule admits ${ports}, which drops by default`,
+    remedy: (_, command) => `to admit everyone, run: ${command}`,
+  },
+  PortWillClose: {
+    severity: "warning",
+    message: (ports) =>
+      `the upgrade closes ${ports}, except where your own rules admit: the running kubun admits everyone`,
+    remedy: (_, command) => `to go on admitting everyone, first run: ${command}`,
+  },
   NotTested: {
     severity: "warning",
     message: (what, why) => `${what} was not tested: ${why}`,

@@ -29,14 +29,13 @@ function createProxy(
   onNodePortAddresses(configured?.nodeportAddresses);
   const { health = [], status = [] } = configured?.status ?? {};
   const chosen = [...health, ...status].filter(({ flag }) => flag !== undefined);
-  guard?.publish(chosen.map(({ port }) => ({ ip: host.address, protocol: "tcp", port })));
   const listeners = chosen.map(
     ({ host, port }): Listener => ({
       owner: "kube-proxy",
       protocol: "tcp",
       port,
       ...onAddress(host),
-      others: "anyone",
+      access: "published",
     }),
   );
   new PortClaims(host.id).listen("proxy", listeners);

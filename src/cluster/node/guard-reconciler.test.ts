@@ -218,7 +218,7 @@ test("other machines are let in, and their ports and the add-ons' are claimed", 
   expect(claims.addons).toMatchObject([{ address: "10.244.0.1", port: 80 }]);
 });
 
-test("the pod network's pools and routing, and ports that a flag opens, reach the guard", async () => {
+test("the pod network's pools and routing reach the guard", async () => {
   let poolsChanged = (): void => {};
   let report = (_: Routing): void => {};
   const pools = { cidrs: [] as string[], onChange: (fn: () => void) => (poolsChanged = fn) };
@@ -229,8 +229,6 @@ test("the pod network's pools and routing, and ports that a flag opens, reach th
   expect(guard.state.inside).toEqual(pools.cidrs);
   await callsAfter(() => report({ exported: pools.cidrs, allowedSources: [], ownPorts: [] }));
   expect(guard.state.exported).toEqual(pools.cidrs);
-  await callsAfter(() => reconciler.publish([http("10.244.0.1")]));
-  expect(guard.state.published).toEqual([http("10.244.0.1")]);
 });
 
 test("flushed rules return within a second", async () => {

@@ -16,7 +16,7 @@ import {
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Guard } from "../../network/guard/guard.ts";
 import type { PortClaims } from "../../network/guard/port-claims.ts";
-import { PublishedSet } from "../../network/guard/published.ts";
+import { ServiceSets } from "../../network/guard/service-sets.ts";
 import type { NetworkState } from "../../network/kernel/links.ts";
 import { type GuardState, mergeStates } from "../../network/model/model.ts";
 import { Nft } from "../../network/nft.ts";
@@ -78,10 +78,8 @@ export class GuardReconciler implements Component {
   };
   /** What BGP adds. Until the speaker has started, the last state stands in for it. */
   #routing: Partial<GuardState> = {};
-  /** The ports that the user has opened with a flag. */
-  #published: GuardState["published"] = [];
   /** One for each IP family. With legacy iptables there are none, and Services are in the state. */
-  readonly #sets: readonly PublishedSet[];
+  readonly #sets: readonly ServiceSets[];
   /** The machine's. */
   #addresses: ReadonlySet<string> = new Set();
   #network: NetworkState | undefined;
@@ -97,7 +95,7 @@ export class GuardReconciler implements Component {
     this.#informers = new InformerFactory(options.transport);
     const { name, settings } = options.guard;
     const families = settings?.backend === "nftables" ? settings.families : [];
-    this.#sets = families.map((family) => new PublishedSet(family, name));
+    this.#sets = families.map((family) => new ServiceSets(family, name));
   }
 
   async start(): Promise<void> {
@@ -135,20 +133,15 @@ export class GuardReconciler implements Component {
 
   /** Takes Services from informers that another component runs, because they can be many. */
   watchServices(informers: InformerFactory): void {
-    const { publishesGateway } = this.#options;
+    const { guard, publishesGateway } = this.#options;
+    const inside = (guard.settings?.inside ?? []).map(parseNetwork);
     this.#track("services", informers.for(services), (s) => servicePart(s, publishesGateway));
     this.#rereadSlices = this.#track("slices", informers.for(endpointSlices), (slice) =>
-      slicePart(slice, this.#addresses),
+      slicePart(slice, this.#addresses, inside),
     );
     this.#track("cidrs", informers.for(serviceCidrs), ({ spec }) => ({
       inside: (spec?.cidrs ?? []).map((cidr) => formatNetwork(parseNetwork(cidr))),
     }));
-  }
-
-  /** Opens ports of the node's IP that the guard would close. */
-  publish(endpoints: GuardState["published"]): void {
-    this.#published = endpoints;
-    this.#stateChanged();
   }
 
   notReady(): string | undefined {
@@ -190,14 +183,15 @@ export class GuardReconciler implements Component {
     partOf: (object: T) => GuardPart,
   ): () => void {
     const parts: Parts = new Map();
-    const sets = name === "services" ? this.#sets : [];
     const set = (key: string, part: GuardPart): void => {
       const before = parts.get(key);
       if (deepEqual(before, part)) return;
       if (part) parts.set(key, part);
       else parts.delete(key);
-      for (const each of sets) each.replace(before?.published ?? [], part?.published ?? []);
-      if (sets.length === 0) this.#isDirty = true;
+      for (const sets of this.#sets) sets.replace(before, part);
+      const isInSets = (each: GuardPart): boolean =>
+        Object.keys(each ?? {}).every((field) => field === "published" || field === "backends");
+      if (this.#sets.length === 0 || !isInSets(before) || !isInSets(part)) this.#isDirty = true;
       if (this.#parts[name] === parts) this.#resync?.requestSync();
     };
     informer.on({
@@ -232,7 +226,7 @@ export class GuardReconciler implements Component {
     const sources = [slices, cidrs, pods, ...(this.#sets.length > 0 ? [] : [services])];
     return mergeStates([
       ...sources.flatMap((parts) => [...parts!.values()]),
-      { inside: pools, allowedSources: [...peers, ...remotePods], published: this.#published },
+      { inside: pools, allowedSources: [...peers, ...remotePods] },
       this.#routing,
     ]);
   }
@@ -268,7 +262,8 @@ export class GuardReconciler implements Component {
           if (isNew) await guard.ensure(this.#network);
           throw error;
         });
-      if (this.#parts.services) for (const set of this.#sets) await set.apply(new Nft());
+      if (this.#parts.services && this.#parts.slices)
+        for (const set of this.#sets) await set.apply(new Nft());
       this.#problem = undefined;
       this.#failureLog.succeeded();
     } catch (error) {

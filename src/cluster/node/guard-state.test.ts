@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { parseNetwork } from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { SIMULATED_NODE_NETWORK } from "../../api/rules/simulated.ts";
 import { GATEWAY_SERVICE_LABEL } from "../../api/rules/well-known.ts";
@@ -31,12 +32,16 @@ test("the machine's endpoints are open to pods, and those of add-ons closed to o
   const partOf = (labels: object, ip = "192.0.2.1") => {
     const endpoints = [{ addresses: [ip] }];
     const slice = { metadata: { labels }, endpoints, ports: [{ port: 53 }, {}] };
-    return slicePart(slice as discovery.EndpointSlice, new Set(["192.0.2.1"]));
+    return slicePart(slice as discovery.EndpointSlice, new Set(["192.0.2.1"]), [
+      parseNetwork("10.244.0.0/16"),
+    ]);
   };
   expect(partOf({})).toEqual({ endpoints: [{ ip: "192.0.2.1", ...tcp(53) }] });
   for (const labels of [ofGateway, { [MANAGED_BY_LABEL]: DNS_SLICE_MANAGER }])
     expect(partOf(labels)?.closed).toEqual([{ ip: "192.0.2.1", ...tcp(53) }]);
   expect(partOf(ofGateway, "10.244.0.2")).toBeUndefined();
+  expect(partOf({}, "192.0.2.8")).toEqual({ backends: [{ ip: "192.0.2.8", ...tcp(53) }] });
+  expect(partOf({}, "db.example.com")).toBeUndefined();
 });
 
 test("the ports of pods on the host's network are open to pods", () => {

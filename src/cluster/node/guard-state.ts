@@ -3,19 +3,20 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { usablePorts } from "../../api/rules/endpoint-slices.ts";
-import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
+import { contains, formatAddress, type Network, parseAddress } from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { surplusAddressesOf, withoutExternalAddresses } from "../../api/rules/services.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { GATEWAY_SERVICE_LABEL } from "../../api/rules/well-known.ts";
 import { asCidr, type GuardState } from "../../network/model/model.ts";
-import type { Port } from "../../network/model/ports.ts";
+import type { Endpoint, Port } from "../../network/model/ports.ts";
 import { DNS_SLICE_MANAGER, MANAGED_BY_LABEL } from "../model/dns-slice.ts";
 
 const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 
 /** Undefined if the object adds nothing, as most do. */
-export type GuardPart = (Partial<GuardState> & { isControlPlane?: boolean }) | undefined;
+export type GuardPart =
+  (Partial<GuardState> & { backends?: Endpoint[]; isControlPlane?: boolean }) | undefined;
 
 /** The texts become firewall rules, and not every field is validated. */
 const validIps = (texts: readonly (string | undefined)[]): string[] =>
@@ -39,22 +40,33 @@ export function servicePart(service: core.Service, publishesGateway: boolean): G
 }
 
 /**
- * The endpoints on the machine itself. Another node's kube-proxy sends pods straight to them.
+ * The endpoints that are not the cluster's pods. Another node's kube-proxy sends pods straight to
+ * those on the machine itself, and a node port may lead through the machine to the others.
  * @param addresses the machine's
+ * @param inside the cluster's CIDRs
  */
 export function slicePart(
   slice: discovery.EndpointSlice,
   addresses: ReadonlySet<string>,
+  inside: readonly Network[],
 ): GuardPart {
-  const { metadata, endpoints } = slice;
-  const ips = (endpoints ?? []).flatMap((e) => e.addresses.filter((ip) => addresses.has(ip)));
-  if (ips.length === 0) return undefined;
+  const listed = (slice.endpoints ?? []).flatMap((endpoint) => endpoint.addresses);
+  const local = listed.filter((ip) => addresses.has(ip));
+  const remote = listed
+    .flatMap((ip) => (addresses.has(ip) ? [] : (parseAddress(ip) ?? [])))
+    .filter((address) => !inside.some((cidr) => contains(cidr, address)))
+    .map(formatAddress);
+  if (local.length + remote.length === 0) return undefined;
   const ports = usablePorts(slice).map(({ protocol, port }) => portOf(protocol, port));
-  const sockets = ips.flatMap((ip) => ports.map((port) => ({ ip, ...port })));
-  const { labels = {} } = metadata;
+  const withPorts = (ips: readonly string[]): Endpoint[] =>
+    ips.flatMap((ip) => ports.map((port) => ({ ip, ...port })));
+  const { labels = {} } = slice.metadata;
   const isAddon =
     labels[GATEWAY_SERVICE_LABEL] !== undefined || labels[MANAGED_BY_LABEL] === DNS_SLICE_MANAGER;
-  return isAddon ? { closed: sockets } : { endpoints: sockets };
+  return {
+    ...(local.length > 0 && { [isAddon ? "closed" : "endpoints"]: withPorts(local) }),
+    ...(remote.length > 0 && { backends: withPorts(remote) }),
+  };
 }
 
 export function hostNetworkPodPart({ spec }: core.Pod): GuardPart {

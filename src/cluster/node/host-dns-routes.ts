@@ -1,6 +1,7 @@
 // The two ways to lead port 53 of a virtual address to a forwarder for the machine's DNS servers.
 import { familyOf, joinHostPort } from "../../api/rules/ip.ts";
 import type { Listener } from "../../dns/listener.ts";
+import { PortClaims } from "../../network/guard/port-claims.ts";
 import { Nft } from "../../network/nft.ts";
 import { describeFailure, Relay } from "../../network/relay/relay.ts";
 import { StaticTables } from "../../network/static-tables.ts";
@@ -51,9 +52,19 @@ function relayChains(host: RelayHost, virtual: string, port: number): NftBase {
 
 export const routeWithNftables: OpenDnsRoute = async (host, address, log) => {
   const forwarder = await openForwarder(host.address, log);
+  const { port } = forwarder;
+  new PortClaims(host.id).listen(
+    "host-dns",
+    ["tcp", "udp"].map((protocol) => ({
+      owner: "the DNS relay",
+      address: host.address,
+      protocol,
+      port,
+    })),
+  );
   const nft = new Nft();
   const id = { family: familySyntax[familyOf(host.address)].ip, name: hostDnsTable(host.id) };
-  const base = relayChains(host, address, forwarder.port);
+  const base = relayChains(host, address, port);
   const tables = new StaticTables(nft, () => nft.generation(), [{ id, base }]);
   return {
     changed: () => tables.changed(),

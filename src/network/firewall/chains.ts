@@ -5,6 +5,7 @@
 import type { Family } from "../../api/rules/ip.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import type { InputMatch } from "../model/openings.ts";
+import { ACCEPTED_MARK } from "../model/rules.ts";
 
 export interface FirewallRule {
   /** The rule's nftables handle or iptables position. */
@@ -74,9 +75,10 @@ export interface Match {
 
 /**
  * The peer for the packets that have ACCEPTED_MARK, in input and forwarding. A rule that tested
- * conntrack itself would make iptables refuse its own table.
+ * conntrack itself would make iptables refuse its own table. It names the mark, so that a rule for
+ * another one is replaced.
  */
-export const MARKED = "marked";
+export const MARKED = `marked 0x${ACCEPTED_MARK.toString(16)}`;
 
 /** A peer for the machine's own packets to an interface. */
 export const sentTo = (link: string): string => `to ${link}`;

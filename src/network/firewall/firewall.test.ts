@@ -334,7 +334,7 @@ test("nftables accepts the marked packets and each source's port, and finds thos
   const change = planChange(inputChain(), peers)!;
   const commands = commandsOf({ family: "inet", table: "f" }, "i", change, "tag");
   expect(commands).toEqual([
-    'add rule inet f i meta mark & 80 == 80 counter accept comment "tag marked"',
+    'add rule inet f i meta mark & 4026531920 == 2684354640 counter accept comment "tag marked 0xa0000050"',
     `add rule inet f i ip saddr 192.0.2.1 ip daddr 10.244.0.1 udp dport 8472 counter accept comment "tag ${peers[1]}"`,
   ]);
   const rules = commands.map((command, handle) => ({
@@ -476,9 +476,9 @@ test("iptables lets in the current peers, and loses the rules of the others", ()
     );
   const added = calls("");
   expect(added.map((call) => call.join(" ").split(" -m comment")[0])).toEqual([
-    "-A INPUT -m mark --mark 80/80",
+    "-A INPUT -m mark --mark 2684354640/4026531920",
     "-A INPUT -s 192.0.2.1 -p udp --dport 8472",
-    "-A FORWARD -m mark --mark 80/80",
+    "-A FORWARD -m mark --mark 2684354640/4026531920",
     "-A OUTPUT -o kb-1",
   ]);
   const listed = added

@@ -1,10 +1,11 @@
 // Adds rules that accept a cluster's traffic to the host's firewall, which may otherwise drop it,
 // as Docker's FORWARD policy does. A comment with the cluster's name identifies the rules.
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { lacksNftables } from "../nft.ts";
+import { type FirewallTool, type InputFilter, namedPorts } from "./blocked-ports.ts";
 import {
   type Change,
   closesEarly,
@@ -107,6 +108,27 @@ export class Firewall {
       return undefined;
     });
     return found;
+  }
+
+  /**
+   * The input chains that drop by default. Changes nothing.
+   * @param uplink the interface whose zone counts with firewalld
+   */
+  async inputFilters(uplink: string | undefined): Promise<InputFilter[]> {
+    const found = new Map<string, FirewallChain>();
+    await this.#change((chain, name) => {
+      if (chain.hook === "input" && dropsByDefault(chain)) found.set(name, chain);
+      return undefined;
+    });
+    return Array.fromAsync(found, async ([chain, { name, families }]) => {
+      const program = iptablesProgramOf(chain);
+      const listing = await this.#run(
+        program ? [program, "-w", "-S"] : ["nft", "list", "table", ...chain.split(" ", 2)],
+      );
+      const tool = toolOf(chain, listing, uplink);
+      const owners = tool.name === "firewalld" ? this.#firewalld.withoutOwnRules(listing) : listing;
+      return { chain, families, tool, namedPorts: namedPorts(owners, name) };
+    });
   }
 
   /**
@@ -276,6 +298,32 @@ export class Firewall {
       );
     return stdout;
   }
+}
+
+/** The program that manages a chain of legacy iptables, or the one that iptables keeps in nftables. */
+function iptablesProgramOf(chain: string): string | undefined {
+  const [, v6, isLegacy] = /^ip(6?)(?:(tables)| filter) INPUT$/.exec(chain) ?? [];
+  if (v6 === undefined) return undefined;
+  const plain = `ip${v6}tables`;
+  const variant = `${plain}-${isLegacy ? "legacy" : "nft"}`;
+  const [plainFile, variantFile] = [plain, variant].map((name) => {
+    const path = which(name);
+    return path && realpathSync(path);
+  });
+  if (!variantFile) return isLegacy ? plain : undefined;
+  return plainFile === variantFile ? plain : variant;
+}
+
+function toolOf(chain: string, listing: string, uplink: string | undefined): FirewallTool {
+  if (chain.split(" ")[1] === firewalldTable.table) {
+    const rule = listing
+      .split("\n")
+      .find((line) => line.includes(`iifname "${uplink}" `) && line.includes(" filter_IN_"));
+    return { name: "firewalld", zone: rule?.split(" filter_IN_")[1] };
+  }
+  if (/\bufw6?-user-input\b/.test(listing)) return { name: "ufw" };
+  const program = iptablesProgramOf(chain);
+  return program ? { name: "iptables", program } : { name: "nftables", chain };
 }
 
 /** Whether the cluster itself needs a peer now. What the user publishes is then the user's to open. */

@@ -3,6 +3,7 @@
 // restores what a reload has dropped.
 import { rmSync } from "node:fs";
 import { readJson, writeAtomic } from "../../platform/files.ts";
+import { parseInputMatch } from "./chains.ts";
 import { filteringZones, hasRuleFor, type Setting, settingsFor } from "./firewalld-settings.ts";
 import type { Listing, TableId } from "./nftables.ts";
 
@@ -55,6 +56,18 @@ export class Firewalld {
     );
     await this.#change("remove", [...removed.values()]);
     this.#record(kept);
+  }
+
+  /** Removes the rich rules that `allow` has added from the output of `nft list table`. */
+  withoutOwnRules(listing: string): string {
+    const texts = this.#recorded().flatMap(({ peer }) => {
+      const { source, port } = parseInputMatch(peer) ?? {};
+      return source ? [[`saddr ${source.replace(/\/(32|128)$/, "")} `, `dport ${port} `]] : [];
+    });
+    return listing
+      .split("\n")
+      .filter((line) => !texts.some((parts) => parts.every((part) => line.includes(part))))
+      .join("\n");
   }
 
   /** firewall-cmd is slow to start, and takes several options of one kind. */

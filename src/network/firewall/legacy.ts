@@ -1,6 +1,6 @@
 // Parses and edits the chains of legacy iptables, which filters independently of nftables.
 import type { Family } from "../../api/rules/ip.ts";
-import { ACCEPTED_MARK } from "../model/rules.ts";
+import { ACCEPTED_MARK, ACCEPTED_MASK } from "../model/rules.ts";
 import {
   blocksAll,
   type Change,
@@ -110,7 +110,7 @@ export function parseChains(
 }
 
 function options({ direction, peer }: Match): string[] {
-  if (peer === MARKED) return ["-m", "mark", "--mark", `${ACCEPTED_MARK}/${ACCEPTED_MARK}`];
+  if (peer === MARKED) return ["-m", "mark", "--mark", `${ACCEPTED_MARK}/${ACCEPTED_MASK}`];
   const from = parseInputMatch(peer);
   if (from) {
     const { source, destination, protocol, port } = from;

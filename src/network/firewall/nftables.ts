@@ -2,7 +2,7 @@
 // readable by iptables.
 import { isDeepStrictEqual } from "node:util";
 import type { Family } from "../../api/rules/ip.ts";
-import { ACCEPTED_MARK } from "../model/rules.ts";
+import { ACCEPTED_MARK, ACCEPTED_MASK } from "../model/rules.ts";
 import {
   blocksAll,
   type Change,
@@ -214,7 +214,7 @@ interface ListedMatch {
 }
 
 function expression({ direction, peer }: Match): string {
-  if (peer === MARKED) return `meta mark & ${ACCEPTED_MARK} == ${ACCEPTED_MARK}`;
+  if (peer === MARKED) return `meta mark & ${ACCEPTED_MASK} == ${ACCEPTED_MARK}`;
   const ip = peer.includes(":") ? "ip6" : "ip";
   const from = parseInputMatch(peer);
   if (from) {

@@ -11,9 +11,9 @@ import { mustRun } from "../../platform/process.ts";
 import { settings, state, tcp } from "../model/testing.ts";
 import { Nft } from "../nft.ts";
 import { Guard } from "./guard.ts";
-import { PublishedSet } from "./published.ts";
+import { ServiceSets } from "./service-sets.ts";
 const originalSettings = () => ({ unforwarded: ["IPv4"], unfiltered: [] });
-const open = () => new Guard({ clusterId: "0badcafe", name: "t", runDir: "${runDir}", originalSettings });
+const open = () => new Guard({ clusterId: "0badcafe", name: "t", runDir: "${runDir}", originalSettings, sockets: () => [] });
 const sh = (script) => mustRun(["sh", "-c", script]);
 const guard = open();
 await guard.install(settings, "nftables");
@@ -53,6 +53,22 @@ describe.skipIf(lacks("root", "nft"))("the guard", () => {
     });
   });
 
+  test("writes each change once, whichever process sees it first", async () => {
+    const found = await observe(`
+      const { nftablesGeneration } = await import("../../platform/linux/nft-generation.ts");
+      const writes = async (work) => {
+        const before = nftablesGeneration();
+        await work();
+        return nftablesGeneration() - before;
+      };
+      const other = open();
+      found.start = await writes(() => other.ensure());
+      found.change = await writes(() => other.ensure(undefined, state).then(() => guard.ensure()));
+      await sh("nft flush ruleset");
+      found.flush = await writes(() => guard.ensure().then(() => other.ensure()));`);
+    expect(found).toEqual({ start: 0, change: 1, flush: 1 });
+  });
+
   test("replaces a table in which one of its chains has another hook", async () => {
     const found = await observe(`
       const table = () => sh("nft list table ip t");
@@ -62,7 +78,14 @@ describe.skipIf(lacks("root", "nft"))("the guard", () => {
         await open().ensure();
         found[chain] = (await table()) === own;
       }`);
-    expect(found).toEqual({ raw: true, prerouting: true, seen: true, input: true, forward: true });
+    expect(found).toEqual({
+      prerouting: true,
+      seen: true,
+      unmark_input: true,
+      unmark_forward: true,
+      input: true,
+      forward: true,
+    });
   });
 
   test("leaves no policy of a CIDR that is gone, and none of the cluster after its removal", async () => {
@@ -86,7 +109,7 @@ describe.skipIf(lacks("root", "nft"))("the guard", () => {
       found.later = await sh("ip xfrm policy");`);
     expect(found).toEqual({
       policies: "",
-      rules: expect.stringContaining("goto refused"),
+      rules: expect.stringContaining("@published accept"),
       later: expect.stringContaining("action block"),
     });
   });
@@ -110,7 +133,7 @@ describe.skipIf(lacks("root", "nft"))("the guard", () => {
     expect(found).toEqual({
       bridged: "table inet t\n",
       without: "",
-      rules: expect.stringContaining("goto refused"),
+      rules: expect.stringContaining("@published accept"),
       isStale: false,
       removed: "",
     });
@@ -119,16 +142,16 @@ describe.skipIf(lacks("root", "nft"))("the guard", () => {
   test("adds a Service to 10,000 others with one element and no program", async () => {
     const found = await observe(`
       const nft = new Nft();
-      const set = new PublishedSet("IPv4", "t");
-      const balancer = (n) => [tcp("10.97." + (n >> 8) + "." + (n & 255), 80)];
+      const set = new ServiceSets("IPv4", "t");
+      const balancer = (n) => ({ published: [tcp("10.97." + (n >> 8) + "." + (n & 255), 80)] });
       const size = async () => (await sh("nft list set ip t published")).split(". 80").length - 1;
-      for (let n = 0; n < 10_000; n++) set.replace([], balancer(n));
+      for (let n = 0; n < 10_000; n++) set.replace(undefined, balancer(n));
       await set.apply(nft);
-      set.replace([], balancer(10_000));
-      set.replace([], balancer(1));
-      set.replace(balancer(1), [tcp("fd00::1", 80)]);
-      set.replace(balancer(2), []);
-      set.replace(balancer(3), []);
+      set.replace(undefined, balancer(10_000));
+      set.replace(undefined, balancer(1));
+      set.replace(balancer(1), { published: [tcp("fd00::1", 80)] });
+      set.replace(balancer(2), undefined);
+      set.replace(balancer(3), undefined);
       await set.apply({
         changeElements(changes) {
           found.changed = changes.map(({ verb, elements }) => verb + " " + elements.length);

@@ -1,7 +1,8 @@
 // Keeps what follows from the model in the kernel. The model's inputs are files of the run directory,
 // so every process of the cluster computes the same, and a restarted one goes on where it was.
-import { mkdirSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { deepEqual } from "../../api/equal.ts";
 import type { Family } from "../../api/rules/ip.ts";
 import { readJson, readText, writeAtomic } from "../../platform/files.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
@@ -21,6 +22,7 @@ import {
   type OriginalSettings,
 } from "../model/model.ts";
 import { nodeFirewallOf } from "../model/openings.ts";
+import type { Socket } from "../model/ports.ts";
 import { clusterRules, transitRules } from "../model/rules.ts";
 import { Nft } from "../nft.ts";
 import { cleanup } from "../policy-tables.ts";
@@ -39,7 +41,9 @@ const OLD_KERNEL =
 
 export type GuardBackend = "nftables" | "iptables";
 
-interface StoredSettings extends GuardSettings {
+export interface StoredSettings extends GuardSettings {
+  /** The process that has installed them. */
+  pid: number;
   backend: GuardBackend;
   /** Whether the machine stays closed while its nftables are flushed. */
   hasFuse: boolean;
@@ -56,6 +60,8 @@ export interface GuardOptions {
   name: string;
   runDir: string;
   originalSettings(families: readonly Family[]): OriginalSettings;
+  /** What listens on these TCP ports of the machine, except on loopback. */
+  sockets(ports: ReadonlySet<number>, settings: StoredSettings): Socket[];
 }
 
 const tablesOf = (name: string, models: readonly Model[]): RenderedTable[] =>
@@ -70,10 +76,11 @@ const scriptOf = (tables: readonly RenderedTable[]): string =>
   tables.map(({ script }) => script).join("");
 
 /**
- * A table is changed in place, which keeps its set of published Services. nft refuses that if a chain
+ * A table is changed in place, which keeps the sets that follow Services. nft refuses that if a chain
  * or set of the same name has another definition, and then one transaction replaces the tables.
  */
 function applyOver(nft: Nft, tables: readonly RenderedTable[]): Promise<void> {
+  if (tables.length === 0) return Promise.resolve();
   const script = scriptOf(tables);
   const removals = tables.map(
     ({ id: { family, name } }) => `add table ${family} ${name}\ndelete table ${family} ${name}\n`,
@@ -85,15 +92,21 @@ function applyOver(nft: Nft, tables: readonly RenderedTable[]): Promise<void> {
 const hasDrifted = ({ id, counts }: RenderedTable): boolean =>
   Object.entries(counts).some(([chain, n]) => (countRules(id.family, id.name, chain) ?? n) !== n);
 
+/** Whether the kernel has exactly these rules, from whichever process. */
+const isInForce = (table: RenderedTable): boolean =>
+  countRules(table.id.family, table.id.name, table.stamp.chain, table.stamp.text) === 1 &&
+  !hasDrifted(table);
+
 /** Returns the first backend that the kernel has all features for. */
 export async function findBackend(families: readonly Family[]): Promise<GuardBackend | undefined> {
   const state = mergeStates([]);
   const none = { links: [], podCidrs: [], nodeAddresses: [], listeners: [] };
   const flags = { hasUnknownLinks: true, isPrivate: false };
   const models = modelsOf({
-    settings: { ...state, ...none, ...flags, families, nodeIp: "127.0.0.1" },
+    settings: { ...state, ...none, ...flags, families, nodeIp: "127.0.0.1", dataDir: "" },
     state,
     listeners: [],
+    sockets: [],
     network: { links: new Map(), routes: [], rules: [] },
     original: { unforwarded: families, unfiltered: [] },
   });
@@ -108,8 +121,9 @@ export class Guard {
   readonly #options: GuardOptions;
   readonly #claims: PortClaims;
   /** What the kernel has accepted from this process. */
-  #applied: { models: Model[]; tables: RenderedTable[]; key: string; fuse: string } | undefined;
+  #applied: { models: Model[]; tables: RenderedTable[]; key: string } | undefined;
   #checked: { generation: number | undefined; inputs: string } | undefined;
+  #mustSetFuse = false;
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(options: GuardOptions) {
@@ -143,6 +157,7 @@ export class Guard {
     const isUpgraded = this.settings?.isUpgraded ?? previous !== undefined;
     const stored: StoredSettings = {
       ...settings,
+      pid: process.pid,
       revokedSources: [...revoked],
       backend,
       hasFuse,
@@ -151,6 +166,8 @@ export class Guard {
     writeAtomic(this.#file("settings"), JSON.stringify(stored), 0o600);
     // Its rules would mark nothing.
     if (previous === "nftables" && backend !== previous) removeFuse();
+    // Nothing shows whether another program has removed the policies, so a start sets them again.
+    this.#mustSetFuse ||= this.#applied === undefined;
     await this.ensure();
     if (previous && previous !== backend) await this.#remove(previous);
   }
@@ -201,6 +218,7 @@ export class Guard {
     if (this.settings?.backend !== "nftables") return;
     removeFuse(this.#options.clusterId);
     removeFuse();
+    rmSync(this.#file("fuse"), { force: true });
     await new Nft().deleteIfPresent({ family: "inet", name: this.name });
   }
 
@@ -215,8 +233,11 @@ export class Guard {
   }
 
   #machineInputs() {
-    const original = this.#options.originalSettings(this.settings?.families ?? []);
-    return { listeners: this.#claims.listeners(), original };
+    const { settings } = this;
+    const original = this.#options.originalSettings(settings?.families ?? []);
+    const listeners = this.#claims.listeners();
+    const ports = new Set([...(settings?.listeners ?? []), ...listeners].map(({ port }) => port));
+    return { listeners, original, sockets: settings ? this.#options.sockets(ports, settings) : [] };
   }
 
   async #apply(network: NetworkState, state: GuardState): Promise<void> {
@@ -230,18 +251,16 @@ export class Guard {
       : [];
     const key = scriptOf(wanted);
     let tables = (hasNftables && this.#applied?.tables) || [];
-    const hasLostRules = this.#applied?.tables.some(hasDrifted) ?? true;
+    const hasLostRules = tables.some(hasDrifted);
+    this.#mustSetFuse ||= hasLostRules;
     if (!hasNftables)
       for (const model of models)
         await new LegacyGuard(model.family, this.name).ensure(model, TRANSIT_TABLE);
     else if (hasLostRules || key !== this.#applied?.key)
       tables = await this.#applyTables(wanted, models);
     // The fuse comes second, because it blocks what the rules have not marked.
-    const policies = [models.flatMap(machineFuse), models.flatMap(clusterFuse)] as const;
-    const fuse = JSON.stringify(policies);
-    if (settings.hasFuse && (hasLostRules || fuse !== this.#applied?.fuse))
-      await this.#applyFuse(...policies);
-    this.#applied = { models, tables, key, fuse };
+    if (settings.hasFuse) await this.#applyFuse(models);
+    this.#applied = { models, tables, key };
     this.#checked = { generation: undefined, inputs: JSON.stringify(inputs) };
   }
 
@@ -249,7 +268,8 @@ export class Guard {
   async #applyTables(wanted: RenderedTable[], models: readonly Model[]): Promise<RenderedTable[]> {
     const { name } = this;
     const nft = new Nft();
-    const tables = await applyOver(nft, wanted).then(
+    const missing = (list: RenderedTable[]) => list.filter((table) => !isInForce(table));
+    const tables = await applyOver(nft, missing(wanted)).then(
       () => wanted,
       async (err: unknown) => {
         // What keeps the machine closed must not depend on what only newer kernels have.
@@ -258,7 +278,7 @@ export class Guard {
           models.map((model) => ({ ...model, revoked: [] })),
         );
         if (scriptOf(basic) === scriptOf(wanted)) throw err;
-        await applyOver(nft, basic);
+        await applyOver(nft, missing(basic));
         logger("firewall").warn(OLD_KERNEL, { err });
         return basic;
       },
@@ -268,17 +288,22 @@ export class Guard {
     return tables;
   }
 
-  async #applyFuse(machine: readonly FusePolicy[], cluster: readonly FusePolicy[]): Promise<void> {
+  async #applyFuse(models: readonly Model[]): Promise<void> {
     const { clusterId } = this.#options;
+    const machine = models.flatMap(machineFuse);
+    const cluster = models.flatMap(clusterFuse);
+    const policies = [...machine, ...cluster];
     const recorded = readJson<FusePolicy[]>(this.#file("fuse")) ?? [];
+    if (!this.#mustSetFuse && deepEqual(recorded, policies)) return;
     // `ip` cannot delete a single policy whose mark is 0. The rules are in place meanwhile.
-    if (recorded.some((old) => !cluster.some(({ selector }) => selector === old.selector)))
+    if (recorded.some((old) => !policies.some(({ selector }) => selector === old.selector)))
       removeFuse(clusterId);
     await new IpRoute().applyOrThrow("ip", [
       ...machine.map((policy) => setPolicy(policy)),
       ...cluster.map((policy) => setPolicy(policy, clusterId)),
     ]);
-    writeAtomic(this.#file("fuse"), JSON.stringify(cluster), 0o600);
+    writeAtomic(this.#file("fuse"), JSON.stringify(policies), 0o600);
+    this.#mustSetFuse = false;
   }
 
   async #remove(backend: GuardBackend): Promise<void> {

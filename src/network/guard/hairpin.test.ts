@@ -4,7 +4,9 @@ import { modelOf } from "../model/testing.ts";
 import { hairpinTables } from "./hairpin.ts";
 
 const rulesOf = (script: string, chain: string): string[] =>
-  script.split("\n").flatMap((line) => line.split(`add rule inet t ${chain} `)[1] ?? []);
+  script
+    .split("\n")
+    .flatMap((line) => line.split(`add rule inet t ${chain} `)[1]?.split(" comment")[0] ?? []);
 
 test("a machine whose bridges have only guests gets no table", () => {
   const model = modelOf();
@@ -18,7 +20,7 @@ test("an uplink's bridge sees a Service's old destination, and routing the new o
   const [table, ...others] = hairpinTables("t", models);
   const { id, script, counts } = table!;
   expect([id, others]).toEqual([{ family: "inet", name: "t" }, []]);
-  expect(script.split("\n").filter((line) => /^\w+ (table|chain)/.test(line))).toEqual([
+  expect(script.split("\n").filter((line) => /^(add|delete) (table|chain)/.test(line))).toEqual([
     "add table inet t",
     "delete table inet t",
     "add table inet t",

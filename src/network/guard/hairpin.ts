@@ -7,7 +7,7 @@
 // mode of the port would need no rules, but it reflects broadcasts into the LAN.
 import type { Model } from "../model/model.ts";
 import { uplinkBridges } from "../model/rules.ts";
-import { type RenderedTable, setOf, tableOf } from "./nftables.ts";
+import { type RenderedTable, renderChains, setOf, tableOf } from "./nftables.ts";
 
 /**
  * The priority of a packet that came to the ingress hook first, because br_netfilter is off. Queues
@@ -42,22 +42,12 @@ export function hairpinTables(name: string, models: readonly Model[]): RenderedT
     ...rewrite("", "reply saddr", "original saddr"),
   ];
   const chains = [
-    { chain: HIDING_CHAIN, hook: "prerouting priority 300", rules: hiding },
+    { name: HIDING_CHAIN, hook: "prerouting priority 300", rules: hiding },
     ...bridges.map((bridge, index) => ({
-      chain: `show-${index}`,
+      name: `show-${index}`,
       hook: `ingress device "${bridge.name}" priority -500`,
       rules: showing,
     })),
   ];
-  const lines = [
-    `add table inet ${name}`,
-    `delete table inet ${name}`,
-    `add table inet ${name}`,
-    ...chains.flatMap(({ chain, hook, rules }) => [
-      `add chain inet ${name} ${chain} { type filter hook ${hook}; policy accept; }`,
-      ...rules.map((rule) => `add rule inet ${name} ${chain} ${rule}`),
-    ]),
-  ];
-  const counts = Object.fromEntries(chains.map(({ chain, rules }) => [chain, rules.length]));
-  return [{ id: { family: "inet", name }, script: `${lines.join("\n")}\n`, counts }];
+  return [renderChains({ family: "inet", name }, chains)];
 }

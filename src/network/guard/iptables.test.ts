@@ -4,8 +4,7 @@ import { LegacyChain } from "../legacy-chain.ts";
 import { type Changes, modelOf } from "../model/testing.ts";
 import { LegacyGuard } from "./iptables.ts";
 
-const ACCEPT = "-j MARK --set-xmark 0x50/0x50";
-const JUDGE = "-g KUBUN-1-MARK";
+const ACCEPT = "-j MARK --set-xmark 0xa0000050/0xf0000050";
 const REPLIES = [
   "-m conntrack --ctstate ESTABLISHED --ctdir REPLY",
   "-m conntrack --ctstate RELATED",
@@ -19,7 +18,7 @@ const small: Changes = {
   links: ["c1*"],
   inside: ["10.244.0.0/24"],
   nodeAddresses: [],
-  listeners: [{ owner: "", protocol: "tcp", port: 10249, others: "nobody" }],
+  listeners: [{ owner: "", protocol: "tcp", port: 10249, access: "closed" }],
   state: { inside: [], closed: [], ownPorts: [] },
 };
 
@@ -27,40 +26,34 @@ async function chainsOf(changes: Changes = {}) {
   using ensure = spyOn(LegacyChain.prototype, "ensure").mockResolvedValue();
   const model = modelOf({ ...small, ...changes });
   await new LegacyGuard(model.family, "kubun-1").ensure(model, "kubun-transit");
-  const [prerouting, marks, input, forward, transit] = ensure.mock.calls.map(([rules]) => rules);
-  return { prerouting, marks, input, forward, transit };
+  const [prerouting, input, forward, transit] = ensure.mock.calls.map(([rules]) => rules);
+  return { prerouting, input, forward, transit };
 }
 
 test("only the cluster, containers, peers and allowed sources reach its CIDRs and metrics", async () => {
   expect((await chainsOf()).prerouting).toEqual([
-    "-m mark --mark 0x50 -j MARK --set-xmark 0x0/0xffffffff",
+    "-m mark --mark 0xa0000050/0xf0000050 -j MARK --set-xmark 0x0/0xf0000050",
     ...all("-j RETURN", "-i c1+", ...REPLIES, "-i lo", "-i loopback0", "-i docker0"),
     ...all("-j RETURN", "-s 192.0.2.2/32", "-s 203.0.113.0/24"),
     ...all("-j DROP", `-d 192.0.2.1/32 ${port(10249)}`, "-d 10.244.0.0/24"),
   ]);
 });
 
-test("the machine's firewall accepts what is published, and what pods and peers need", async () => {
-  const { marks, input } = await chainsOf();
-  const own = [10249, 443, 8443].map(port);
-  expect(input).toEqual([
+test("the machine's firewall accepts relayed ports, and what pods and peers need", async () => {
+  const needs = (source: string, link: string): string[] =>
+    [
+      `${source} ${link} -m conntrack --ctstate RELATED,ESTABLISHED`,
+      `${source} ${link} ${port(443)}`,
+      ...[10249, 5432, 8443].map((n) => `${source} -d 192.0.2.1/32 ${link} ${port(n)}`),
+      `${source} ${link} -p icmp`,
+    ].map((match) => match.trim().replace(/ +/g, " "));
+  expect((await chainsOf()).input).toEqual([
     "-i lo -j RETURN",
-    `-i c1+ ${JUDGE}`,
-    ...all(ACCEPT, port(443), `-d 192.0.2.1/32 ${port(8443)}`, `-d 192.0.2.1/32 ${port(10249)}`),
+    ...all(ACCEPT, ...needs("", "-i c1+"), ...needs("-s 192.0.2.2/32", "")),
+    ...all(ACCEPT, port(30443), `-d 192.0.2.1/32 ${port(8443)}`),
     `-d 192.0.2.1/32 ${port(5432)} ${DNAT} ${ACCEPT}`,
-    `-s 192.0.2.2/32 ${JUDGE}`,
-    ...all(ACCEPT, ...own.map((match) => `-d 10.244.0.0/24 ${match}`)),
+    ...all(ACCEPT, `-d 192.0.2.1/32 ${port(10249)}`, `-d 10.244.0.0/24 ${port(443)}`),
   ]);
-  expect(marks).toEqual(
-    all(
-      ACCEPT,
-      "-m conntrack --ctstate RELATED,ESTABLISHED",
-      DNAT,
-      ...own,
-      `-d 192.0.2.1/32 ${port(5432)}`,
-      "-p icmp",
-    ),
-  );
 });
 
 test("a condition that iptables cannot test leaves out its rule, and does not widen it", async () => {
@@ -79,7 +72,7 @@ test("a condition that iptables cannot test leaves out its rule, and does not wi
 
 test("a machine that did not forward routes only for clusters and guests", async () => {
   expect((await chainsOf()).transit).toEqual([
-    ...all("-j RETURN", "-m mark --mark 0x50/0x50", ...REPLIES, DNAT),
+    ...all("-j RETURN", "-m mark --mark 0xa0000050/0xf0000050", ...REPLIES, DNAT),
     ...all("-j RETURN", "-i virbr0 -o virbr0", "-i br0 -o br0", "-i docker0", "-i virbr0"),
     "-j DROP",
   ]);
@@ -87,26 +80,15 @@ test("a machine that did not forward routes only for clusters and guests", async
 
 test("a plugin's links are admitted by name", async () => {
   const { input } = await chainsOf({ hasUnknownLinks: true });
-  expect(input!.filter((rule) => rule.endsWith(JUDGE))).toEqual(
-    all(JUDGE, "-i c1+", "-i gw0", "-i docker0", "-s 192.0.2.2/32"),
+  expect(input!.filter((rule) => rule.includes("icmp"))).toEqual(
+    all(`-p icmp ${ACCEPT}`, "-i c1+", "-i gw0", "-i docker0", "-s 192.0.2.2/32"),
   );
 });
 
 test("IPv6 admits its own ICMP, and no rule names SCTP", async () => {
   const sctp = { protocol: "sctp", port: 9 };
   const state = { ownPorts: [sctp], endpoints: [{ ...sctp, ip: "2001:db8::1" }] };
-  const { marks } = await chainsOf({ families: ["IPv6"], state });
-  expect(marks).toContain(`-p ipv6-icmp ${ACCEPT}`);
-  expect(marks!.join()).not.toContain("sctp");
-});
-
-test("a chain is removed before the one that it refers to", async () => {
-  using ensure = spyOn(LegacyChain.prototype, "ensure").mockResolvedValue();
-  using remove = spyOn(LegacyChain.prototype, "remove").mockReturnValue();
-  const guard = new LegacyGuard("IPv4", "kubun-1");
-  await guard.ensure(modelOf({ wasRouter: true }), "kubun-transit");
-  guard.remove();
-  expect(remove.mock.contexts.map((chain) => ensure.mock.contexts.indexOf(chain))).toEqual([
-    3, 2, 1, 0,
-  ]);
+  const { input } = await chainsOf({ families: ["IPv6"], state });
+  expect(input).toContain(`-i c1+ -p ipv6-icmp ${ACCEPT}`);
+  expect(input!.join()).not.toContain("sctp");
 });

@@ -4,10 +4,23 @@ import type { Family } from "../../api/rules/ip.ts";
 import { LegacyChain } from "../legacy-chain.ts";
 import { asCidr, type Model } from "../model/model.ts";
 import type { Port } from "../model/ports.ts";
-import { ACCEPTED_MARK, clusterRules, legacyTransitRules, type Rule } from "../model/rules.ts";
+import {
+  ACCEPTED_MARK,
+  ACCEPTED_MASK,
+  clusterRules,
+  legacyTransitRules,
+  type Rule,
+} from "../model/rules.ts";
 
-const MARK = `0x${ACCEPTED_MARK.toString(16)}`;
-const SET_MARK = `-j MARK --set-xmark ${MARK}/${MARK}`;
+const MASK = `0x${ACCEPTED_MASK.toString(16)}`;
+const MARK = `0x${ACCEPTED_MARK.toString(16)}/${MASK}`;
+
+const targets: Partial<Record<Rule["action"], string>> = {
+  pass: "-j RETURN",
+  accept: `-j MARK --set-xmark ${MARK}`,
+  drop: "-j DROP",
+  unmark: `-j MARK --set-xmark 0x0/${MASK}`,
+};
 
 const states: Partial<Record<NonNullable<Rule["state"]>, string[]>> = {
   reply: ["-m conntrack --ctstate ESTABLISHED --ctdir REPLY", "-m conntrack --ctstate RELATED"],
@@ -24,8 +37,8 @@ const isServed = ({ protocol }: Port): boolean => protocol !== "sctp";
 /** iptables has no sets, so a list becomes a rule for each entry. What it cannot test is left out. */
 function matchTexts(family: Family, rule: Rule, pluginLinks: readonly string[]): string[] {
   const { state, link, outLink, mark, ipProtocol } = rule;
-  if (rule.switchedBy || rule.isPublished || ipProtocol === "ipip") return [];
-  if (mark && mark !== "accepted") return [];
+  if (rule.switchedBy || rule.set || rule.exceptLinks?.includes("lo") || ipProtocol === "ipip")
+    return [];
   const links = rule.linkKinds ? pluginLinks : link && [link];
   const choices = [
     rule.sources?.map((cidr) => `-s ${cidr}`),
@@ -36,7 +49,7 @@ function matchTexts(family: Family, rule: Rule, pluginLinks: readonly string[]):
     rule.ports?.filter(isServed).map(portText),
     ipProtocol && [`-p ${family === "IPv4" ? "icmp" : "ipv6-icmp"}`],
     state && (states[state] ?? []),
-    mark && [`-m mark --mark ${MARK}/${MARK}`],
+    mark && [`-m mark --mark ${MARK}`],
   ];
   return choices.reduce<string[]>(
     (texts, parts = [""]) => texts.flatMap((text) => parts.map((part) => `${text} ${part}`)),
@@ -44,58 +57,53 @@ function matchTexts(family: Family, rule: Rule, pluginLinks: readonly string[]):
   );
 }
 
+function ruleTexts({ family, roles }: Model, rules: readonly Rule[]): string[] {
+  return rules.flatMap((rule) =>
+    matchTexts(family, rule, roles.pods).map((match) =>
+      `${match} ${targets[rule.action]}`
+        .trim()
+        .replace(/ +/g, " ")
+        .replace(/(-i \S+) (-d \S+)/, "$2 $1"),
+    ),
+  );
+}
+
 export class LegacyGuard {
-  readonly #family: Family;
-  readonly #marksChain: string;
-  /** A chain comes before the one that refers to it. */
-  readonly #chains: Record<"prerouting" | "marks" | "input" | "forward", LegacyChain>;
+  readonly #chains: Record<"prerouting" | "input" | "forward", LegacyChain>;
+  /** 0.11.0 had this chain, and a cluster that was upgraded while it ran still has. */
+  readonly #unused: LegacyChain;
 
   /** @param name has at most 22 characters */
   constructor(family: Family, name: string) {
     const id = { family, table: "mangle" } as const;
     const prefix = name.toUpperCase();
-    this.#family = family;
-    this.#marksChain = `${prefix}-MARK`;
+    this.#unused = new LegacyChain({ ...id, name: `${prefix}-MARK` });
     this.#chains = {
       prerouting: new LegacyChain({ ...id, hook: "PREROUTING", name: prefix }),
-      marks: new LegacyChain({ ...id, name: this.#marksChain }),
       input: new LegacyChain({ ...id, hook: "INPUT", name: `${prefix}-IN` }),
       forward: new LegacyChain({ ...id, hook: "FORWARD", name: `${prefix}-FWD` }),
     };
   }
 
   isSupported(): Promise<boolean> {
-    return this.#chains.prerouting.accepts(`${states.reply![0]} ${SET_MARK}`);
+    return this.#chains.prerouting.accepts(`${states.reply![0]} ${targets.accept}`);
   }
 
   async ensure(model: Model, transitName: string): Promise<void> {
-    const targets: Partial<Record<Rule["action"], string>> = {
-      pass: "-j RETURN",
-      drop: "-j DROP",
-      // The table mangle cannot reject.
-      refuse: "-j DROP",
-      judge: `-g ${this.#marksChain}`,
-      accept: SET_MARK,
-    };
-    const texts = (rule: Rule): string[] =>
-      matchTexts(this.#family, rule, model.roles.pods).map((match) =>
-        `${match} ${targets[rule.action]}`.trim().replace(/ +/g, " "),
-      );
-    const chains = clusterRules(model);
-    for (const [name, chain] of Object.entries(this.#chains)) {
-      const rules = chains[name as keyof typeof chains]!.flatMap(texts);
-      // A packet inherits the mark of the tunnel's packet that carried it.
-      const unmark = `-m mark --mark ${MARK} -j MARK --set-xmark 0x0/0xffffffff`;
-      await chain.ensure(name === "prerouting" ? [unmark, ...rules] : rules);
-    }
+    // The table mangle cannot reject.
+    const chains = clusterRules({ ...model, revoked: [] });
+    // Chains have no priorities, so only this one is sure to precede the marks of all clusters.
+    chains.prerouting = [...chains.unmark_input!, ...chains.prerouting!];
+    for (const [name, chain] of Object.entries(this.#chains))
+      await chain.ensure(ruleTexts(model, chains[name as keyof typeof chains]!));
     if (!model.wasForwarding)
-      await legacyTransit(this.#family, transitName).ensure(
-        legacyTransitRules(model).flatMap(texts),
+      await legacyTransit(model.family, transitName).ensure(
+        ruleTexts(model, legacyTransitRules(model)),
       );
   }
 
   remove(): void {
-    for (const chain of Object.values(this.#chains).reverse()) chain.remove();
+    for (const chain of [...Object.values(this.#chains), this.#unused]) chain.remove();
   }
 }
 

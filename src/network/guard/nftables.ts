@@ -1,13 +1,15 @@
 // Renders the model's rules for nftables.
+import { createHash } from "node:crypto";
 import type { Family } from "../../api/rules/ip.ts";
 import type { NftTableId } from "../commands.ts";
 import {
   ACCEPTED_MARK,
+  ACCEPTED_MASK,
   type Chains,
-  DEFERRED_MARK,
   FUSE_MASK,
   type Rule,
   SEEN_MARK,
+  SERVICE_SETS,
 } from "../model/rules.ts";
 
 export const tableOf = (family: Family, name: string): NftTableId => ({
@@ -15,9 +17,7 @@ export const tableOf = (family: Family, name: string): NftTableId => ({
   name,
 });
 
-export const PUBLISHED_SET = "published";
-
-export const publishedSetType = (family: Family): string =>
+export const serviceSetType = (family: Family): string =>
   `{ type ${family.toLowerCase()}_addr . inet_proto . inet_service; }`;
 
 const states: Record<NonNullable<Rule["state"]>, string[]> = {
@@ -29,10 +29,8 @@ const states: Record<NonNullable<Rule["state"]>, string[]> = {
 };
 
 const marks: Record<NonNullable<Rule["mark"]>, string> = {
-  seen: `meta mark & ${FUSE_MASK} != 0`,
-  kubun: `meta mark & ${~(SEEN_MARK ^ ACCEPTED_MARK) >>> 0} == ${SEEN_MARK}`,
-  accepted: `meta mark & ${ACCEPTED_MARK} == ${ACCEPTED_MARK}`,
-  deferred: `meta mark & ${DEFERRED_MARK | ACCEPTED_MARK} == ${DEFERRED_MARK}`,
+  unseen: `meta mark & ${FUSE_MASK} == 0`,
+  accepted: `meta mark & ${ACCEPTED_MASK} == ${ACCEPTED_MARK}`,
   service: "meta mark & 0x4000 != 0",
 };
 
@@ -40,16 +38,12 @@ const protocolNumbers = { icmp: { IPv4: 1, IPv6: 58 }, ipip: { IPv4: 4, IPv6: 4 
 
 const actions: Record<Rule["action"], string> = {
   pass: "accept",
+  accept: `meta mark set meta mark & ${~ACCEPTED_MASK >>> 0} | ${ACCEPTED_MARK} accept`,
   drop: "drop",
-  ignore: "notrack accept",
-  unmark: "meta mark set 0",
-  see: `meta mark set meta mark | ${SEEN_MARK} accept`,
-  accept: `meta mark set meta mark | ${ACCEPTED_MARK} accept`,
-  defer: `meta mark set meta mark | ${DEFERRED_MARK} accept`,
-  release: `meta mark set meta mark & ${~(SEEN_MARK ^ DEFERRED_MARK) >>> 0} accept`,
-  judge: "goto marks",
-  refuse: "goto refused",
   reset: "meta l4proto tcp reject with tcp reset",
+  ignore: "notrack accept",
+  see: `meta mark set meta mark | ${SEEN_MARK}`,
+  unmark: `meta mark set meta mark & ${~(ACCEPTED_MASK ^ SEEN_MARK) >>> 0}`,
 };
 
 export const setOf = (elements: readonly string[]): string => `{ ${elements.join(", ")} }`;
@@ -68,11 +62,12 @@ function ruleTexts(family: Family, rule: Rule): string[] {
     // br_netfilter gives a frame for another guest the type "host" too.
     switchedBy &&
       `iifname "${switchedBy.name}" meta pkttype host ether daddr != ${setOf(switchedBy.macs)}`,
+    rule.exceptMacs && `ether daddr != ${setOf(rule.exceptMacs)}`,
     sources && `${ip} saddr ${setOf(sources)}`,
     destinations && `${ip} daddr ${setOf(destinations)}`,
     endpoints &&
       `${endpoint} ${setOf(endpoints.map((e) => `${e.ip} . ${e.protocol} . ${e.port}`))}`,
-    rule.isPublished && `${endpoint} @${PUBLISHED_SET}`,
+    rule.set && `${endpoint} @${rule.set}`,
     ports && `meta l4proto . th dport ${setOf(ports.map((p) => `${p.protocol} . ${p.port}`))}`,
     ipProtocol && `meta l4proto ${protocolNumbers[ipProtocol][family]}`,
     rule.linkKinds && `meta iifkind ${namesOf(rule.linkKinds)}`,
@@ -84,19 +79,24 @@ function ruleTexts(family: Family, rule: Rule): string[] {
   );
 }
 
-/** Conntrack has the priority -200, DNAT -100 and SNAT 100. */
-const hooks: Record<keyof Chains, string | undefined> = {
+/** Conntrack has the priority -200, iptables' table mangle -150, DNAT -100 and SNAT 100. */
+const hooks: Record<keyof Chains, string> = {
   raw: "prerouting priority -300",
-  refused: undefined,
   prerouting: "prerouting priority -150",
-  translated: "prerouting priority -50",
   seen: "prerouting priority 200",
-  marks: undefined,
-  input: "input priority -150",
-  forward: "forward priority -150",
+  unmark_input: "input priority -142",
+  unmark_forward: "forward priority -142",
+  input: "input priority -141",
+  forward: "forward priority -141",
   transit: "forward priority -140",
   postrouting: "postrouting priority 200",
 };
+
+export interface RenderedChain {
+  name: string;
+  hook: string;
+  rules: readonly string[];
+}
 
 export interface RenderedTable {
   id: NftTableId;
@@ -104,34 +104,53 @@ export interface RenderedTable {
   script: string;
   /** The number of rules in each chain. */
   counts: Record<string, number>;
+  /** A hash of the rules, which one of them has as its comment. */
+  stamp: { chain: string; text: string };
 }
 
-/** @param hasSet whether it has the set of published Services, whose elements the script keeps */
+/**
+ * A chain without rules is deleted.
+ * @param sets their definitions. A table that has any is changed in place, which keeps their elements
+ */
+export function renderChains(
+  id: NftTableId,
+  chains: readonly RenderedChain[],
+  sets: readonly string[] = [],
+): RenderedTable {
+  const table = `${id.family} ${id.name}`;
+  const stamp = {
+    chain: chains.find(({ rules }) => rules.length > 0)!.name,
+    text: createHash("sha256").update(JSON.stringify(chains)).digest("hex").slice(0, 16),
+  };
+  const commentOf = (chain: string, index: number): string =>
+    chain === stamp.chain && index === 0 ? ` comment "${stamp.text}"` : "";
+  const lines = [
+    `add table ${table}`,
+    ...(sets.length > 0 ? [] : [`delete table ${table}`, `add table ${table}`]),
+    ...sets.map((set) => `add set ${table} ${set}`),
+    ...chains.flatMap(({ name, hook, rules }) => [
+      `add chain ${table} ${name} { type filter hook ${hook}; policy accept; }`,
+      `flush chain ${table} ${name}`,
+      ...rules.map((rule, index) => `add rule ${table} ${name} ${rule}${commentOf(name, index)}`),
+      ...(rules.length > 0 ? [] : [`delete chain ${table} ${name}`]),
+    ]),
+  ];
+  const counts = Object.fromEntries(chains.map(({ name, rules }) => [name, rules.length]));
+  return { id, script: `${lines.join("\n")}\n`, counts, stamp };
+}
+
+/** @param hasSets whether it has the sets that follow Services */
 export function renderTable(
   family: Family,
   name: string,
   chains: Partial<Chains>,
-  hasSet: boolean,
+  hasSets: boolean,
 ): RenderedTable {
-  const id = tableOf(family, name);
-  const table = `${id.family} ${name}`;
-  const texts = Object.entries(chains).map(
-    ([chain, rules]) => [chain, rules.flatMap((rule) => ruleTexts(family, rule))] as const,
-  );
-  const lines = [
-    `add table ${table}`,
-    ...(hasSet
-      ? [`add set ${table} ${PUBLISHED_SET} ${publishedSetType(family)}`]
-      : [`delete table ${table}`, `add table ${table}`]),
-    ...texts.flatMap(([chain, rules]) => {
-      const hook = hooks[chain as keyof Chains];
-      return [
-        `add chain ${table} ${chain}${hook ? ` { type filter hook ${hook}; policy accept; }` : ""}`,
-        `flush chain ${table} ${chain}`,
-        ...rules.map((rule) => `add rule ${table} ${chain} ${rule}`),
-      ];
-    }),
-  ];
-  const counts = Object.fromEntries(texts.map(([chain, rules]) => [chain, rules.length]));
-  return { id, script: `${lines.join("\n")}\n`, counts };
+  const rendered = Object.entries(chains).map(([chain, rules]) => ({
+    name: chain,
+    hook: hooks[chain as keyof Chains],
+    rules: rules.flatMap((rule) => ruleTexts(family, rule)),
+  }));
+  const sets = hasSets ? SERVICE_SETS.map((set) => `${set} ${serviceSetType(family)}`) : [];
+  return renderChains(tableOf(family, name), rendered, sets);
 }

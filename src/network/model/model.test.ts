@@ -10,7 +10,7 @@ const texts = (list: readonly (Omit<Endpoint, "ip"> & { ip?: string })[]): strin
 function listsWith(fields: Partial<Listener>, isPrivate = false): Record<string, string> {
   const listeners = [{ owner: "a component", protocol: "tcp", port: 7000, ...fields }];
   const model = modelOf({ listeners, isPrivate });
-  const lists = (["closed", "ownPorts", "publicPorts", "publicEndpoints"] as const).map((name) => [
+  const lists = (["closed", "sockets", "relayedPorts", "relayedEndpoints"] as const).map((name) => [
     name,
     texts(model[name].filter(({ port }) => port === 7000))
       .join()
@@ -21,39 +21,33 @@ function listsWith(fields: Partial<Listener>, isPrivate = false): Record<string,
 
 const MACHINE = "192.0.2.1";
 const NODE = "10.244.0.1";
-const published = { others: "anyone", yields: true } as const;
+const BOTH = `${NODE},${MACHINE}`;
+const relayed = { access: "relayed", yields: true } as const;
 
 test.each<[string, Partial<Listener>, Record<string, string>]>([
-  ["authenticates", {}, { closed: NODE, ownPorts: "*" }],
-  ["does so on the node's address", { address: NODE }, { closed: NODE, ownPorts: "*" }],
-  ["does so on the machine's address", { address: MACHINE }, { ownPorts: "*" }],
-  ["does not authenticate", { others: "nobody" }, { closed: `${NODE},${MACHINE}`, ownPorts: "*" }],
+  ["authenticates", {}, { closed: NODE, sockets: BOTH }],
+  ["does so on the node's address", { address: NODE }, { closed: NODE, sockets: NODE }],
+  ["does so on the machine's address", { address: MACHINE }, { sockets: MACHINE }],
+  ["does not authenticate", { access: "closed" }, { closed: BOTH, sockets: BOTH }],
+  ["may listen later", { yields: true }, {}],
+  ["is published", { access: "published", address: MACHINE }, { sockets: MACHINE }],
+  ["is relayed", relayed, { relayedPorts: "*" }],
   [
-    "does not, on the machine's address",
-    { others: "nobody", address: MACHINE },
-    { closed: MACHINE, ownPorts: "*" },
+    "is relayed on one address",
+    { ...relayed, address: MACHINE },
+    { sockets: MACHINE, relayedEndpoints: MACHINE },
   ],
-  ["is published", published, { ownPorts: "*", publicPorts: "*" }],
-  [
-    "is published on one address",
-    { ...published, address: MACHINE },
-    { ownPorts: "*", publicEndpoints: MACHINE },
-  ],
-  [
-    "is published on an address of the other family",
-    { ...published, address: "2001:db8::1" },
-    { ownPorts: "*" },
-  ],
-  ["is on 127.0.0.1", { ...published, address: "127.0.0.1" }, {}],
-  ["is on ::1", { ...published, address: "::1" }, {}],
-  ["is another machine's", { others: "nobody", isRemote: true }, {}],
+  ["is relayed on an address of the other family", { ...relayed, address: "2001:db8::1" }, {}],
+  ["is on 127.0.0.1", { ...relayed, address: "127.0.0.1" }, {}],
+  ["is on ::1", { ...relayed, address: "::1" }, {}],
+  ["is another machine's", { access: "closed", isRemote: true }, {}],
 ])("who reaches a socket that %s", (_, fields, expected) => {
   expect(listsWith(fields)).toEqual(expected);
 });
 
 test("a private cluster publishes nothing", () => {
-  for (const address of [undefined, MACHINE])
-    expect(listsWith({ ...published, address }, true)).toEqual({ ownPorts: "*" });
+  expect(listsWith(relayed, true)).toEqual({});
+  expect(listsWith({ ...relayed, address: MACHINE }, true)).toEqual({ sockets: MACHINE });
   const changes = { state: { published: [tcp(MACHINE, 80)] } };
   expect(modelOf(changes).published).toEqual([tcp(MACHINE, 80)]);
   expect(modelOf({ ...changes, isPrivate: true }).published).toEqual([]);

@@ -5,11 +5,21 @@ import { contains, type Family, familyOf, parseAddress, parseNetwork } from "../
 import type { NetworkState } from "../kernel/links.ts";
 import { withoutOverlaps } from "../route-sets.ts";
 import { type ClusterLinks, type LinkRoles, linkRoles } from "./links.ts";
-import { type Endpoint, isLoopback, type Listener, normalized, type Port } from "./ports.ts";
+import {
+  type Endpoint,
+  isLoopback,
+  type Listener,
+  normalized,
+  onAddress,
+  type Port,
+  type Socket,
+} from "./ports.ts";
 
 /** What follows from the cluster's settings. All lists may mix IP families. */
 export interface GuardSettings extends ClusterLinks {
   families: readonly Family[];
+  /** It identifies the cluster's processes. */
+  dataDir: string;
   /** Set if not even node ports, host ports and load balancer IPs are open to other machines. */
   isPrivate: boolean;
   /** The CIDRs of pods, Services and simulated hosts. */
@@ -37,7 +47,7 @@ export interface GuardState {
   ownPorts: readonly Port[];
   /** The endpoints of Services on the machine itself. */
   endpoints: readonly Endpoint[];
-  /** What the user has opened to anyone. With nftables, Services are in a set instead. */
+  /** Load balancer and external IPs. With nftables, they are in a set instead. */
   published: readonly Endpoint[];
   /** The CIDRs that BGP exports to routers outside the cluster. */
   exported: readonly string[];
@@ -66,6 +76,8 @@ export interface ModelInput {
   state: GuardState;
   /** Those that components have claimed since the start. */
   listeners: readonly Listener[];
+  /** What listens on their ports. */
+  sockets: readonly Socket[];
   network: NetworkState;
   original: OriginalSettings;
 }
@@ -89,18 +101,44 @@ export interface Model extends Omit<ClusterLinks, "podCidrs"> {
   closed: Endpoint[];
   /** The ports that the cluster needs on any address of the machine. */
   ownPorts: Port[];
+  /** Where the components listen on one address, or are about to. */
+  sockets: Endpoint[];
+  /** Those of them that are in `inside` or `closed`. */
+  closedSockets: Endpoint[];
+  /** The endpoints of Services on the machine itself. */
   endpoints: Endpoint[];
   /** Addresses and ports of `inside` or `closed` that anyone may reach all the same. */
   published: Endpoint[];
-  /** The sockets that anyone may reach, on all addresses or on one. */
-  publicPorts: Port[];
-  publicEndpoints: Endpoint[];
+  /** The sockets of node ports and host ports in userspace mode, on all addresses or on one. */
+  relayedPorts: Port[];
+  relayedEndpoints: Endpoint[];
 }
 
 export const asCidr = (ip: string): string => `${ip}/${familyOf(ip) === "IPv4" ? 32 : 128}`;
 
 export const isWithin = (cidrs: readonly string[], ip: string): boolean =>
   cidrs.some((cidr) => contains(parseNetwork(cidr), parseAddress(ip)!));
+
+/** What the cluster's pods and machines need of the machine, besides `ownPorts`. */
+export const localEndpoints = ({ endpoints, sockets }: Model): Endpoint[] =>
+  normalized([...endpoints, ...sockets]);
+
+const includes = (list: readonly Endpoint[], { ip, protocol, port }: Endpoint): boolean =>
+  list.some((each) => each.ip === ip && each.protocol === protocol && each.port === port);
+
+const isWildcard = ({ ip }: Socket): boolean => !onAddress(ip).address;
+
+/** A socket on :: accepts IPv4 too. */
+const serves = (socket: Socket, { ip, protocol, port }: Endpoint): boolean =>
+  protocol === "tcp" &&
+  socket.port === port &&
+  [ip, "::", familyOf(ip) === "IPv4" && "0.0.0.0"].includes(socket.ip);
+
+/** The listeners' endpoints. Those without an address get `ips`. */
+const on = (ips: readonly string[], listeners: readonly Listener[]): Endpoint[] =>
+  listeners.flatMap(({ address, protocol, port }) =>
+    (address ? [address] : ips).map((ip) => ({ ip, protocol, port })),
+  );
 
 function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
   const { settings, state, original } = input;
@@ -110,17 +148,43 @@ function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
     normalized(list.filter(({ ip }) => familyOf(ip) === family));
   const ports = (list: readonly Port[]): Port[] =>
     normalized(list.map(({ protocol, port }) => ({ protocol, port })));
-  const on = (ip: string, list: readonly Listener[]): Endpoint[] =>
-    list
-      .filter(({ address = ip }) => address === ip)
-      .map(({ protocol, port }) => ({ ip, protocol, port }));
   const inside = cidrs(settings.inside, state.inside);
   const listeners = [...settings.listeners, ...input.listeners].filter(
     ({ address, isRemote }) => !isRemote && !(address && isLoopback(address)),
   );
-  const exposed = settings.isPrivate ? [] : listeners.filter(({ others }) => others === "anyone");
-  const unauthenticated = listeners.filter(({ others }) => others === "nobody");
-  const components = listeners.filter(({ yields }) => !yields);
+  const withAccess = (wanted: Listener["access"]): Listener[] =>
+    listeners.filter(({ access }) => access === wanted);
+  const relayed = settings.isPrivate ? [] : withAccess("relayed");
+  const components = listeners.filter(({ address, yields }) => address || !yields);
+  const own = input.sockets.filter(({ isOwn }) => isOwn).map((s) => ({ ...s, protocol: "tcp" }));
+  // Another program may have a component's port. The machine's firewall decides who reaches it.
+  const isTaken = (endpoint: Endpoint): boolean => {
+    const servers = input.sockets.filter((socket) => serves(socket, endpoint));
+    return servers.length > 0 && !servers.some(({ isOwn }) => isOwn);
+  };
+  const { true: taken = [], false: reserved = [] } = Object.groupBy(
+    on([settings.nodeIp, ...settings.nodeAddresses], components),
+    (endpoint) => String(isTaken(endpoint)),
+  );
+  // The cluster's own Services for metrics name the node's default ports, whoever has them.
+  const untaken = (list: readonly Endpoint[]): Endpoint[] =>
+    endpoints(list.filter((each) => !(includes(taken, each) && isWithin(inside, each.ip))));
+  const sockets = untaken([
+    ...reserved,
+    ...own.filter((s) => !isWildcard(s)).map(({ ip, protocol, port }) => ({ ip, protocol, port })),
+    ...state.closed,
+  ]);
+  const published = on([settings.nodeIp], withAccess("published"));
+  const closed = endpoints([
+    ...on([settings.nodeIp], withAccess("closed")).filter(
+      (endpoint) => !includes([...taken, ...published], endpoint),
+    ),
+    // A Service that names one of them as its external IP must not open it.
+    ...on(settings.nodeAddresses, components).filter(({ ip }) =>
+      settings.nodeAddresses.includes(ip),
+    ),
+    ...state.closed,
+  ]);
   return {
     family,
     links: [...new Set([...settings.links, ...roles.plugin])],
@@ -136,19 +200,19 @@ function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
     peers: cidrs(state.allowedSources),
     allowed: cidrs(settings.allowedSources),
     revoked: cidrs(settings.revokedSources ?? []),
-    closed: endpoints([
-      ...on(settings.nodeIp, unauthenticated),
-      // A Service that names one of them as its external IP must not open it.
-      ...settings.nodeAddresses.flatMap((ip) => on(ip, components)),
-      ...state.closed,
+    closed,
+    ownPorts: ports([
+      ...own.filter((s) => isWildcard(s) && (s.ip === "::" || family === "IPv4")),
+      // The kernel has the sockets of tunnels.
+      ...listeners.filter(({ protocol, address }) => protocol !== "tcp" && !address),
+      ...state.ownPorts,
     ]),
-    ownPorts: ports([...listeners, ...state.ownPorts]),
-    endpoints: endpoints([...state.endpoints, ...state.closed]),
+    sockets,
+    closedSockets: sockets.filter((each) => isWithin(inside, each.ip) || includes(closed, each)),
+    endpoints: untaken([...state.endpoints, ...state.closed]),
     published: endpoints(settings.isPrivate ? [] : state.published),
-    publicPorts: ports(exposed.filter(({ address }) => !address)),
-    publicEndpoints: endpoints(
-      exposed.flatMap(({ address: ip, protocol, port }) => (ip ? { ip, protocol, port } : [])),
-    ),
+    relayedPorts: ports(relayed.filter(({ address }) => !address)),
+    relayedEndpoints: endpoints(on([], relayed)),
   };
 }
 

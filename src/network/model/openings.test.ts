@@ -13,8 +13,8 @@ test("a firewall that cannot test the mark gets each source with its ports", () 
   const portsOf = (source: string): string =>
     bySource[source]!.map(({ destination = "", port }) => `${destination}:${port}`).join(" ");
   expect(Object.keys(bySource).map(portsOf)).toEqual([
-    ":443 192.0.2.1:8443",
-    ":10249 :443 :6443 :8443 :9100 10.244.0.1:5353 192.0.2.1:5432",
+    ":30443 192.0.2.1:8443",
+    ":443 :9100 10.244.0.1:10249 10.244.0.1:5353 10.244.0.1:6443 192.0.2.1:10249 192.0.2.1:5432 192.0.2.1:6443 192.0.2.1:8443",
     "10.244.0.1:10249 10.244.0.1:5353 10.244.0.1:6443 192.0.2.1:10249",
   ]);
   expect(Object.keys(bySource)).toEqual(["0.0.0.0/0", "192.0.2.2/32", "203.0.113.0/24"]);

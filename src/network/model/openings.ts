@@ -1,7 +1,7 @@
 // Derives from the model what the machine's own firewall must accept. An accept in kubun's table is
 // not enough, because the packet still traverses the other tables.
 import type { NodeFirewall } from "../../api/rules/node-firewall.ts";
-import { isWithin, type Model } from "./model.ts";
+import { isWithin, localEndpoints, type Model } from "./model.ts";
 import type { Port } from "./ports.ts";
 
 /** Packets to the machine itself, from a source IP or CIDR. */
@@ -27,9 +27,9 @@ function inputsOf(model: Model, machines: readonly string[]): InputMatch[] {
       list.map(({ ip, protocol, port }) => ({ source, destination: ip, protocol, port })),
     );
   return [
-    ...from([ANYONE[model.family]], [...model.publicPorts, ...model.publicEndpoints]),
-    ...from(machines, [...model.ownPorts, ...model.endpoints]),
-    ...from(model.allowed, model.closed),
+    ...from([ANYONE[model.family]], [...model.relayedPorts, ...model.relayedEndpoints]),
+    ...from(machines, [...model.ownPorts, ...localEndpoints(model)]),
+    ...from(model.allowed, model.closedSockets),
   ];
 }
 
@@ -55,9 +55,9 @@ export function nodeFirewallOf(models: readonly Model[], chain: string): NodeFir
     ...roles.uplinkAddresses,
     ...nodeAddresses.map((cidr) => cidr.split("/")[0]!),
   ]);
-  const open = models.flatMap(({ ownPorts, endpoints }) => [
-    ...ownPorts.map(({ protocol, port }) => `${port}/${protocol}`),
-    ...endpoints.map(({ ip, protocol, port }) => `${ip} ${port}/${protocol}`),
+  const open = models.flatMap((model) => [
+    ...model.ownPorts.map(({ protocol, port }) => `${port}/${protocol}`),
+    ...localEndpoints(model).map(({ ip, protocol, port }) => `${ip} ${port}/${protocol}`),
   ]);
   return { chain, addresses: [...new Set(addresses)], open: [...new Set(open)] };
 }

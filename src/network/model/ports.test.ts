@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { describeClaim, isLoopback, normalized, overlap, publicListener } from "./ports.ts";
+import { describeClaim, isLoopback, normalized, overlap, servingListener } from "./ports.ts";
 import { tcp } from "./testing.ts";
 
 const web = { protocol: "tcp", port: 80 };
@@ -28,9 +28,9 @@ test.each([
   ["::", "80/tcp"],
   [OWN, "192.0.2.1 port 80/tcp"],
 ])("a published socket on %s claims %s, and gives way to a pod", (ip, claim) => {
-  const listener = publicListener("a Service", tcp(ip, 80));
+  const listener = servingListener("a Service", "relayed", tcp(ip, 80));
   expect(describeClaim(listener)).toBe(claim);
-  expect(listener).toMatchObject({ owner: "a Service", others: "anyone", yields: true });
+  expect(listener).toMatchObject({ owner: "a Service", access: "relayed", yields: true });
 });
 
 test("all of 127.0.0.0/8 and ::1 are the loopback", () => {

@@ -20,16 +20,28 @@ export interface Listener extends PortClaim {
   /** Such as "the API server". */
   owner: string;
   /**
-   * Who may connect besides the cluster: "nobody" if it has no authentication, and "anyone" if the
-   * user has published it. By default, the machine's firewall decides.
+   * Who may connect from outside the cluster. By default, the machine's firewall decides.
+   * - "closed": nobody, because it has no authentication.
+   * - "published": the firewall decides too, but the user has asked for other machines to connect.
+   * - "relayed": anyone, because it stands in for the DNAT rule of a node port or host port.
    */
-  others?: "nobody" | "anyone";
+  access?: "closed" | "published" | "relayed";
   /** Set if a pod or Service may take the port. */
   yields?: true;
   /** Set for another node's socket, which an external IP would take from this node. Its address may be a CIDR. */
   isRemote?: true;
 }
 
+/** A TCP socket that listens on the machine. */
+export interface Socket {
+  /** May be a wildcard. */
+  ip: string;
+  port: number;
+  /** Whether a process of the cluster has it. */
+  isOwn: boolean;
+}
+
+export const API_SERVER = "the API server";
 export const INGRESS_CONTROLLER = "the Ingress controller";
 
 /** "30080/tcp" or "192.0.2.1 port 80/tcp". */
@@ -52,15 +64,12 @@ export function overlap(
 export const onAddress = (address: string): Pick<PortClaim, "address"> =>
   address === "0.0.0.0" || address === "::" ? {} : { address };
 
-/** A socket that serves what the user has published. It gives way to a pod or Service. */
-export const publicListener = (owner: string, { ip, protocol, port }: Endpoint): Listener => ({
-  owner,
-  protocol,
-  port,
-  ...onAddress(ip),
-  others: "anyone",
-  yields: true,
-});
+/** A socket that serves what the user has asked for. It gives way to a pod or Service. */
+export const servingListener = (
+  owner: string,
+  access: "published" | "relayed",
+  { ip, protocol, port }: Endpoint,
+): Listener => ({ owner, protocol, port, ...onAddress(ip), access, yields: true });
 
 export const isLoopback = (ip: string): boolean => ip.startsWith("127.") || ip === "::1";
 

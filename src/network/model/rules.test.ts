@@ -5,7 +5,7 @@ import { type Chains, clusterRules, legacyTransitRules, type Rule, transitRules 
 import { type Changes, modelOf, tcp } from "./testing.ts";
 
 const LOCAL = ["192.0.2.1", "10.100.0.5", "10.244.0.1", "127.0.0.1"];
-const PUBLISHED = ["10.111.255.1 80", "10.244.0.1 6443"];
+const sets = { published: ["10.111.255.1 80", "10.244.0.1 6443"], backends: ["192.0.2.8 80"] };
 const kinds: Record<string, string> = { br: "bridge", docker: "bridge", virbr: "bridge" };
 
 /**
@@ -23,10 +23,8 @@ function send(text: string, changes?: Changes): string {
   let [to, port, mark] = [dialed, Number(dialedPort), Number(wordOf("mark") ?? 0)];
   const kind = kinds[link.replace(/\d+$/, "")] ?? (/^(lab|cali)/.test(link) ? "veth" : "");
   const marks = () => ({
-    seen: (mark & 0xfff) !== 0,
-    kubun: (mark & ~0x40) === 0x10,
-    accepted: (mark & 0x50) === 0x50,
-    deferred: (mark & 0x70) === 0x30,
+    unseen: (mark & 0xfff) === 0,
+    accepted: (mark & 0xf000_0050) >>> 0 === 0xa000_0050,
     service: (mark & 0x4000) !== 0,
   });
   const matches = (r: Rule): boolean =>
@@ -37,25 +35,22 @@ function send(text: string, changes?: Changes): string {
     (r.linkKinds?.includes(kind) ?? true) &&
     !r.exceptLinks?.includes(link) &&
     (!r.switchedBy || (r.switchedBy.name === link && states.has("switched"))) &&
+    (!r.exceptMacs || states.has("switched")) &&
     (!r.isSwitched || states.has("switched")) &&
     (!r.isReset || states.has("rst")) &&
     (!r.sources || isWithin(r.sources, from)) &&
     (!r.destinations || isWithin(r.destinations, to)) &&
     (r.endpoints?.some((e) => e.ip === to && e.port === port) ?? true) &&
     (r.ports?.some((p) => p.port === port) ?? true) &&
-    (!r.isPublished || PUBLISHED.includes(`${to} ${port}`)) &&
+    (!r.set || sets[r.set].includes(`${to} ${port}`)) &&
     (!r.ipProtocol || states.has(r.ipProtocol));
   const isDroppedBy = (table: Partial<Chains>, chain: keyof Chains): boolean => {
     for (const { action } of (table[chain] ?? []).values().filter(matches)) {
-      if (action === "unmark") mark = 0;
-      else if (action === "judge") return isDroppedBy(table, "marks");
-      else if (action === "refuse") return isDroppedBy(table, "refused");
+      if (action === "unmark") mark &= 0x0fff_ffbf;
+      else if (action === "see") mark |= 0x10;
       else {
         if (action === "reset") states.add("reset");
-        if (action === "see") mark |= 0x10;
-        if (action === "accept") mark |= 0x50;
-        if (action === "defer") mark |= 0x30;
-        if (action === "release") mark &= ~0x20;
+        if (action === "accept") mark = (mark & 0x0fff_ffff) | 0xa000_0050;
         if (action === "ignore") states.add("untracked");
         return action === "drop" || action === "reset";
       }
@@ -71,11 +66,15 @@ function send(text: string, changes?: Changes): string {
     states.add("dnat");
     if (states.has("service")) mark |= 0x4000;
   }
-  if (isDropped("translated", "seen")) return "dropped";
+  if (isDropped("seen")) return "dropped";
   const isLocal = LOCAL.includes(to);
   const isFused = isWithin(model.inside, dialed) || (!isLocal && !model.wasForwarding);
-  const isBlocked = isFused && !marks().seen && !states.has("switched");
-  if (isLocal ? isDropped("input") : isDropped("forward", "transit", "postrouting"))
+  const isBlocked = isFused && marks().unseen && !states.has("switched");
+  if (
+    isLocal
+      ? isDropped("unmark_input", "input")
+      : isDropped("unmark_forward", "forward", "transit", "postrouting")
+  )
     return "dropped";
   if (isBlocked) return "blocked";
   const verdict = marks().accepted ? "accepted" : "left";
@@ -93,7 +92,15 @@ const isPrivate = { isPrivate: true };
 const revoked = { allowedSources: [], revokedSources: ["203.0.113.0/24"] };
 const router = { wasRouter: true } as const;
 const exported = { state: { exported: ["10.244.0.0/26"] } };
-const flagged = { state: { published: [tcp("192.0.2.1", 10249)] } };
+const metrics = { owner: "", protocol: "tcp", port: 10249 };
+const flagged: Changes = {
+  listeners: [
+    { ...metrics, access: "closed" },
+    { ...metrics, access: "published" },
+  ],
+};
+const other = (ip: string, port: number): Changes => ({ sockets: [{ ip, port, isOwn: false }] });
+const own = (ip: string, port: number): Changes => ({ sockets: [{ ip, port, isOwn: true }] });
 
 test.each<[string, string, string, Changes?]>([
   ["a neighbor to a pod", `${LAN} 10.244.1.2 80`, "dropped"],
@@ -117,14 +124,29 @@ test.each<[string, string, string, Changes?]>([
   ["one to the LAN", `${LAN} 192.0.2.1 30080 to=192.0.2.8:80 service`, "accepted"],
   ["Docker's published port", `${LAN} 192.0.2.1 81 to=172.17.0.2:80`, "left"],
   ["another program's redirect", `${LAN} 192.0.2.1 81 to=192.0.2.1:22`, "left"],
-  ["the Ingress", `${LAN} 192.0.2.1 443`, "accepted"],
-  ["a private one", `${LAN} 192.0.2.1 443`, "left", isPrivate],
-  ["the Ingress on one address", `${LAN} 192.0.2.1 8443`, "accepted"],
+  ["the same, through the machine", `${LAN} 192.0.2.1 81 to=10.9.0.1:22 mark=0xffff`, "left"],
+  ["the same, of a pod's packet", `${POD} 192.0.2.1 81 to=192.0.2.1:22`, "left"],
+  ["the Ingress", `${LAN} 192.0.2.1 443`, "left"],
+  ["the same, from an allowed source", `${OFFICE} 192.0.2.1 443`, "left"],
+  ["the same, from a pod", `${POD} 192.0.2.1 443`, "accepted"],
+  ["a node port in userspace mode", `${LAN} 192.0.2.1 30443`, "accepted"],
+  ["a private one", `${LAN} 192.0.2.1 30443`, "left", isPrivate],
+  ["a host port on one address", `${LAN} 192.0.2.1 8443`, "accepted"],
   ["that port of another address", "eth1 10.100.0.9 10.100.0.5 8443", "left"],
   ["a port that is served on loopback", `${POD} 192.0.2.1 80`, "left"],
   ["a neighbor to metrics", `${LAN} 192.0.2.1 10249`, "dropped"],
-  ["the same, with a flag", `${LAN} 192.0.2.1 10249`, "accepted", flagged],
-  ["a private one", `${LAN} 192.0.2.1 10249`, "dropped", { ...flagged, ...isPrivate }],
+  ["the same, with a flag", `${LAN} 192.0.2.1 10249`, "left", flagged],
+  ["another program on that port", `${LAN} 192.0.2.1 10249`, "left", other("::", 10249)],
+  ["the same, from a pod", `${POD} 10.244.0.1 10249`, "left", other("0.0.0.0", 10249)],
+  [
+    "the same, on another address",
+    `${POD} 10.244.0.1 10249`,
+    "accepted",
+    other("192.0.2.1", 10249),
+  ],
+  ["a pod to a component's port on another address", `${POD} 10.100.0.5 6443`, "left"],
+  ["the same, where it listens", `${POD} 10.100.0.5 6443`, "accepted", own("10.100.0.5", 6443)],
+  ["a neighbor to that socket", `${LAN} 192.0.2.1 6443`, "left", own("0.0.0.0", 6443)],
   ["a neighbor to the API server", `${LAN} 192.0.2.1 6443`, "left"],
   ["a neighbor to an endpoint", `${LAN} 192.0.2.1 5432`, "left"],
   ["a LAN within the Service CIDR", "eth1 10.100.0.9 10.100.0.5 6443", "left"],
@@ -148,11 +170,10 @@ test.each<[string, string, string, Changes?]>([
   ["in a tunnel", `${PEER} 192.0.2.1 0 ipip`, "accepted"],
   ["to another port", `${PEER} 192.0.2.1 22`, "left"],
   ["a pod to the API server", `${POD} 192.0.2.1 6443`, "accepted"],
-  ["to a host port", `${POD} 192.0.2.1 1 to=192.0.2.1:2`, "accepted"],
   ["with a ping", `${POD} 192.0.2.1 0 icmp`, "accepted"],
   ["with its reply", `${POD} 192.0.2.1 40000 reply tracked`, "accepted"],
   ["to another port", `${POD} 192.0.2.1 22`, "left"],
-  ["the same, out of a tunnel", `${POD} 192.0.2.1 22 mark=80`, "left"],
+  ["the same, out of a tunnel", `${POD} 192.0.2.1 22 mark=0xa0000050`, "left"],
   ["to a VPN", `${POD} 10.9.0.1 22`, "accepted"],
   ["the VPN's reply", "wg0 10.9.0.1 10.244.0.7 1 reply", "accepted"],
   ["a remote pod's reply to the LAN", "br0 10.244.1.2 203.0.113.7 1 reply", "accepted"],
@@ -162,7 +183,7 @@ test.each<[string, string, string, Changes?]>([
   ["the same, with the mark of a VPN", `${LAN} 10.9.0.1 22 mark=1`, "dropped"],
   ["the same, on a router", `${LAN} 10.9.0.1 22`, "left", router],
   ["a new link to the LAN", "wg0 10.9.0.1 192.0.2.9 22 snat", "dropped"],
-  ["the LAN through the machine to itself", `${LAN} 192.0.2.8 22 out=br0`, "blocked"],
+  ["the LAN through the machine to itself", `${LAN} 192.0.2.8 22 out=br0`, "dropped"],
   ["Docker to a pod", `${DOCKER} 10.244.1.2 80`, "accepted"],
   ["Docker to the LAN", `${DOCKER} 192.0.2.9 80 snat`, "left"],
   ["its reply", `${LAN} 172.17.0.2 1 reply`, "left"],
@@ -185,6 +206,25 @@ test.each<[string, string, string, Changes?]>([
 ])("%s (%s) is %s", (...[, packet, expected, changes]) => {
   expect(send(packet, changes)).toBe(expected);
 });
+
+test.each([1, 0x50, 0x4000, 0xe1f1, 0xffff, 0xa000_0050, 0xffff_ffff])(
+  "another program's mark %d changes no verdict",
+  (mark) => {
+    const packets = [
+      `${LAN} 192.0.2.1 22`,
+      `${LAN} 10.9.0.1 22`,
+      `${LAN} 192.0.2.8 22 out=br0`,
+      `${LAN} 192.0.2.1 81 to=172.17.0.2:80`,
+      `${POD} 192.0.2.1 22`,
+      `${POD} 192.0.2.1 6443`,
+      `${DOCKER} 192.0.2.9 80`,
+      `${DOCKER} 192.0.2.9 80 snat`,
+    ];
+    expect(packets.map((text) => send(`${text} mark=${mark}`))).toEqual(
+      packets.map((text) => send(text)),
+    );
+  },
+);
 
 test("no rule has an empty list, which nft refuses", () => {
   const model = modelOf({ families: ["IPv6"] });

@@ -6,7 +6,7 @@
 // when its source is no longer allowed.
 import { MIRRORED_LOOPBACK } from "../mirrored-loopback.ts";
 import { type Bridge, POD_LINK_KINDS } from "./links.ts";
-import type { Model } from "./model.ts";
+import { localEndpoints, type Model } from "./model.ts";
 import type { Endpoint, Port } from "./ports.ts";
 
 /** The bit of the packet mark that shows the fuse that the rules are in place. */
@@ -16,10 +16,19 @@ export const SEEN_MARK = 0x10;
  * change. The bits of kube-proxy and Felix do not count: their tables may return from a flush first.
  */
 export const FUSE_MASK = 0xfff;
-/** The bits of the packet mark for which the machine's own firewall accepts a packet. */
-export const ACCEPTED_MARK = 0x50;
-/** Those that a packet has between the chains `transit` and `postrouting`. */
-export const DEFERRED_MARK = 0x30;
+/**
+ * The mark for which the machine's own firewall accepts a packet. It has SEEN_MARK, and a pattern in
+ * the highest bits that neither a small number nor a mark of all ones has.
+ */
+export const ACCEPTED_MARK = 0xa000_0050;
+export const ACCEPTED_MASK = 0xf000_0050;
+
+/**
+ * The sets that follow Services by element. "published" has their load balancer and external IPs, and
+ * "backends" their endpoints that are neither in the cluster's CIDRs nor on the machine.
+ */
+export const SERVICE_SETS = ["published", "backends"] as const;
+export type ServiceSet = (typeof SERVICE_SETS)[number];
 
 /** All conditions must hold. A rule with an empty list matches nothing, and is left out. */
 export interface Match {
@@ -33,15 +42,17 @@ export interface Match {
   exceptLinks?: readonly string[];
   /** Frames that the bridge switches. With br_netfilter, they pass the hooks of IP too. */
   switchedBy?: Bridge;
-  /** After forwarding: a bridge has switched the packet, which then has no input interface. */
+  /** A frame to one of these addresses is routed, and not switched. */
+  exceptMacs?: readonly string[];
+  /** After forwarding: no input interface, as if a bridge has switched the packet or the machine sends it. */
   isSwitched?: true;
-  /** "kubun" is SEEN_MARK or ACCEPTED_MARK alone, and "service" kube-proxy's default masquerade bit. */
-  mark?: "seen" | "kubun" | "accepted" | "deferred" | "service";
+  /** "unseen" would not pass the fuse, and "service" is kube-proxy's default masquerade bit. */
+  mark?: "unseen" | "accepted" | "service";
   sources?: readonly string[];
   destinations?: readonly string[];
   endpoints?: readonly Endpoint[];
-  /** A load balancer or external IP of a Service, with its port. */
-  isPublished?: true;
+  /** The destination and its port are in this set. */
+  set?: ServiceSet;
   ports?: readonly Port[];
   /** A TCP segment with the flag RST. */
   isReset?: true;
@@ -51,37 +62,24 @@ export interface Match {
 
 export interface Rule extends Match {
   /**
-   * "pass" leaves the packet to the other tables. "ignore" hides it from conntrack, and so from NAT.
-   * "see", "accept" and "defer" set the marks, and "release" undoes "defer". "judge" goes on with the
-   * chain `marks`, and "refuse" with `refused`. "reset" answers a TCP segment with a reset.
+   * "pass" leaves the packet to the other tables, and "accept" gives it ACCEPTED_MARK first. "ignore"
+   * hides it from conntrack, and so from NAT. "reset" answers a TCP segment with a reset. "see" sets
+   * SEEN_MARK and "unmark" removes ACCEPTED_MARK, and the chain goes on after these two.
    */
-  action:
-    | "pass"
-    | "drop"
-    | "reset"
-    | "refuse"
-    | "ignore"
-    | "unmark"
-    | "see"
-    | "accept"
-    | "defer"
-    | "release"
-    | "judge";
+  action: "pass" | "accept" | "drop" | "reset" | "ignore" | "see" | "unmark";
 }
 
+/** In the order in which a packet meets them. */
 export interface Chains {
   /** Before conntrack. */
   raw: Rule[];
-  /** What `prerouting` and `translated` do not admit. */
-  refused: Rule[];
   /** Before DNAT, where a cluster IP can still be told from a node port. */
   prerouting: Rule[];
-  /** After DNAT. It closes the node ports and host ports of a private cluster. */
-  translated: Rule[];
-  /** After other programs have set their marks. */
+  /** After DNAT, and after other programs have set the marks that they route by. */
   seen: Rule[];
-  /** What the cluster's pods and machines need of this machine. */
-  marks: Rule[];
+  /** Before the `input` and `forward` of all clusters, which must not undo each other's marks. */
+  unmark_input: Rule[];
+  unmark_forward: Rule[];
   input: Rule[];
   forward: Rule[];
   /** After the `forward` of all clusters. */
@@ -115,14 +113,22 @@ const switched = ({ roles }: Model): Match[] => roles.bridges.map((switchedBy) =
 export const uplinkBridges = ({ roles }: Model): Bridge[] =>
   roles.bridges.filter(({ name }) => roles.uplinks.includes(name));
 
-const rawRules = ({ family }: Model): Rule[] => [
-  // A packet inherits the mark of the tunnel's packet that carried it.
-  ...all("unmark", { mark: "kubun", exceptLinks: ["lo"] }),
-  // Node ports on 127.0.0.1 need route_localnet, which opens that address (CVE-2020-8558).
-  ...all("drop", {
-    destinations: family === "IPv4" ? ["127.0.0.0/8"] : [],
-    exceptLinks: LOOPBACKS,
-  }),
+const LOOPBACK_CIDRS = { IPv4: ["127.0.0.0/8"], IPv6: [] };
+
+/** The bridges of all clusters' pods and simulated hosts. */
+const CLUSTER_BRIDGES = ["kb-*", "kn-*"];
+
+const see = (...matches: Match[]): Rule[] =>
+  all("see", ...matches.map((match): Match => ({ ...match, mark: "unseen" })));
+
+/**
+ * Both ends of a revoked connection get a reset: the server the client's own. Other connections only
+ * stall, because the cause may pass, as while the set of published Services is filled again.
+ */
+const refuse = ({ revoked: sources }: Model, match: Match): Rule[] => [
+  ...all("pass", { ...match, state: "tracked", sources, isReset: true }),
+  ...all("reset", { ...match, state: "tracked", sources }),
+  ...all("drop", match),
 ];
 
 const admissionRules = (model: Model): Rule[] => [
@@ -136,88 +142,97 @@ const admissionRules = (model: Model): Rule[] => [
     { sources: model.allowed },
     { endpoints: model.published },
   ),
-  ...all("refuse", { endpoints: model.closed }),
-  ...all("pass", ...(model.isPrivate ? [] : [{ isPublished: true } as const])),
+  ...refuse(model, { endpoints: model.closed }),
+  ...all("pass", ...(model.isPrivate ? [] : [{ set: "published" } as const])),
   ...all("pass", { destinations: model.overlapped }),
-  ...all("refuse", { destinations: model.exported.length > 0 ? model.nodeAddresses : [] }),
+  ...refuse(model, { destinations: model.exported.length > 0 ? model.nodeAddresses : [] }),
   ...all("pass", { destinations: model.exported }),
-  ...all("refuse", { destinations: model.inside }),
+  ...refuse(model, { destinations: model.inside }),
 ];
 
-/**
- * Both ends of a revoked connection get a reset: the server the client's own. Other connections only
- * stall, because the cause may pass, as while the set of published Services is filled again.
- */
-const refusalRules = ({ revoked: sources }: Model): Rule[] => [
-  ...all("pass", { state: "tracked", sources, isReset: true }),
-  ...all("reset", { state: "tracked", sources }),
-  { action: "drop" },
-];
+function inputRules(model: Model): Rule[] {
+  const needs: Match[] = [
+    { state: "tracked" },
+    { ports: model.ownPorts },
+    { endpoints: localEndpoints(model) },
+    { ipProtocol: "icmp" },
+    { ipProtocol: "ipip" },
+  ];
+  const members = [...fromCluster(model), { sources: model.peers }];
+  return [
+    ...all("pass", { link: "lo" }),
+    ...all(
+      "accept",
+      ...members.flatMap((member) => needs.map((need) => ({ ...member, ...need }))),
+      { ports: model.relayedPorts },
+      { endpoints: model.relayedEndpoints },
+      { state: "dnat", endpoints: model.isPrivate ? [] : model.endpoints },
+    ),
+    // Whatever comes this far to `inside` or `closed` has been admitted.
+    ...all("pass", { destinations: model.overlapped }),
+    ...all(
+      "accept",
+      { endpoints: model.closedSockets },
+      { destinations: model.inside, ports: model.ownPorts },
+    ),
+  ];
+}
 
-/** Whatever comes this far to `inside` or `closed` has been admitted. */
-const inputRules = (model: Model): Rule[] => [
-  ...all("pass", { link: "lo" }),
-  ...all("judge", ...fromCluster(model)),
-  ...all(
-    "accept",
-    { ports: model.publicPorts },
-    { endpoints: model.publicEndpoints },
-    { endpoints: model.closed },
-    { state: "dnat", endpoints: model.isPrivate ? [] : model.endpoints },
-  ),
-  ...all("judge", { sources: model.peers }),
-  ...all("pass", { destinations: model.overlapped }),
-  ...all("accept", { destinations: model.inside, ports: model.ownPorts }),
-];
+/** The firewall sees this traffic only because kubun has turned on br_netfilter. */
+const withinBridges = ({ wasFilteringBridges, roles }: Model): Match[] =>
+  wasFilteringBridges
+    ? []
+    : [
+        ...roles.guests.map((link) => ({ link, outLink: link })),
+        ...roles.bridges
+          .filter(({ name }) => !roles.guests.includes(name))
+          .map(({ name, macs }) => ({ link: name, outLink: name, exceptMacs: macs })),
+      ];
 
 const forwardRules = (model: Model): Rule[] => [
-  ...all("accept", ...fromCluster(model), ...model.links.map((outLink) => ({ outLink }))),
-  // The firewall sees this traffic only because kubun has turned on br_netfilter.
   ...all(
     "accept",
-    ...(model.wasFilteringBridges
-      ? []
-      : [...new Set([...model.roles.guests, ...model.roles.bridges.map(({ name }) => name)])]
-    ).map((link) => ({ link, outLink: link })),
+    ...fromCluster(model),
+    ...model.links.map((outLink) => ({ outLink })),
+    ...withinBridges(model),
   ),
   ...all("pass", { state: "untracked" }),
   ...all(
     "accept",
     { destinations: model.inside },
     { state: "reply", sources: model.inside },
-    { state: "dnat", mark: "service" },
+    { state: "dnat", set: "backends" },
   ),
 ];
 
 /** The rules of one cluster. */
 export function clusterRules(model: Model): Partial<Chains> {
-  const { inside, ownPorts, endpoints, closed } = model;
+  const { family, inside, closed } = model;
+  // Another program may have set it, and a packet inherits the mark of the tunnel that carried it.
+  const unmark = all("unmark", { mark: "accepted" });
   return {
-    raw: [
-      ...rawRules(model),
-      // Guests may use the cluster's CIDRs among themselves, and kube-proxy must leave them alone.
-      ...switched(model).flatMap((match) =>
-        all("ignore", { ...match, destinations: inside }, { ...match, sources: inside }),
-      ),
-    ],
-    refused: refusalRules(model),
-    prerouting: admissionRules(model),
-    ...(model.isPrivate && { translated: admissionRules(model) }),
-    seen: [
-      ...all("pass", { mark: "seen" }),
-      ...all("see", ...fromCluster(model)),
-      ...all("pass", ...switched(model)),
-      ...all("see", { destinations: inside }, { state: "dnat" }, { endpoints: closed }),
-    ],
-    marks: all(
-      "accept",
-      { state: "tracked" },
-      { state: "dnat" },
-      { ports: ownPorts },
-      { endpoints },
-      { ipProtocol: "icmp" },
-      { ipProtocol: "ipip" },
+    // Guests may use the cluster's CIDRs among themselves, and kube-proxy must leave them alone.
+    raw: switched(model).flatMap((match) =>
+      all("ignore", { ...match, destinations: inside }, { ...match, sources: inside }),
     ),
+    prerouting: [
+      // Node ports on 127.0.0.1 need route_localnet, which opens that address (CVE-2020-8558).
+      ...all("drop", { destinations: LOOPBACK_CIDRS[family], exceptLinks: LOOPBACKS }),
+      ...admissionRules(model),
+    ],
+    seen: [
+      ...all("pass", ...switched(model)),
+      ...see(
+        ...fromCluster(model),
+        { destinations: inside },
+        { state: "dnat" },
+        { endpoints: closed },
+      ),
+      // A node port or host port now has its pod's address, so the same rules close it.
+      ...(model.isPrivate ? admissionRules(model) : []),
+    ],
+    unmark_input: unmark,
+    unmark_forward: unmark,
     input: inputRules(model),
     forward: forwardRules(model),
   };
@@ -230,28 +245,33 @@ export function clusterRules(model: Model): Partial<Chains> {
  */
 export function transitRules(model: Model): Partial<Chains> {
   // Only bridges are listed, so that all clusters and their processes agree.
-  const exceptLinks = uplinkBridges(model).map(({ name }) => name);
-  const fromGuest: Match = { linkKinds: ["bridge"], exceptLinks };
+  const uplinks = uplinkBridges(model).map(({ name }) => name);
+  const fromGuest: Match = { linkKinds: ["bridge"], exceptLinks: uplinks };
+  // Only after SNAT does it show whether a bridge's packet is translated, or just switched.
+  const undecided = [fromGuest, ...uplinks.map((link) => ({ link, outLink: link }))];
+  const wanted = all("pass", { mark: "accepted" }, { state: "reply" }, { state: "dnat" });
   return {
-    raw: rawRules(model),
     seen: [
-      // A Service's packets are for its own cluster's rules to see.
-      ...all("pass", { mark: "seen" }, { mark: "service" }),
-      ...all("see", { state: "reply" }, { state: "dnat" }, fromGuest),
+      // These are for a cluster's own rules to see.
+      ...all(
+        "pass",
+        { state: "dnat", mark: "service" },
+        { destinations: LOOPBACK_CIDRS[model.family], exceptLinks: LOOPBACKS },
+      ),
+      ...see({ state: "reply" }, { state: "dnat" }, fromGuest),
     ],
     transit: [
-      ...all("pass", { mark: "accepted" }, { state: "reply" }, { state: "dnat" }),
-      // Only after SNAT does it show whether a bridge's packet is translated, or just switched.
-      ...all("defer", { linkKinds: ["bridge"] }),
+      ...wanted,
+      ...all("drop", ...fromLinks(CLUSTER_BRIDGES)),
+      ...all("pass", ...undecided),
       { action: "drop" },
     ],
     postrouting: [
-      ...all(
-        "release",
-        { mark: "deferred", isSwitched: true },
-        { ...fromGuest, mark: "deferred", state: "snat" },
-      ),
-      ...all("drop", { mark: "deferred", linkKinds: ["bridge"] }),
+      ...all("pass", { isSwitched: true }),
+      ...wanted,
+      // Another program may have replaced the mark of a cluster's packet since `transit`.
+      ...all("pass", ...fromLinks(CLUSTER_BRIDGES), { ...fromGuest, state: "snat" }),
+      ...all("drop", ...undecided),
     ],
   };
 }

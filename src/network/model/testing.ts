@@ -1,7 +1,7 @@
 // A machine for the model's tests.
 import type { ListedLink, NetworkState } from "../kernel/links.ts";
 import { type GuardSettings, type GuardState, type Model, modelsOf } from "./model.ts";
-import type { Endpoint, Listener } from "./ports.ts";
+import type { Endpoint, Listener, Socket } from "./ports.ts";
 
 export function link(
   ifname: string,
@@ -38,6 +38,7 @@ const listener = (port: number, more: Partial<Listener> = {}): Listener => ({
 
 export const settings: GuardSettings = {
   families: ["IPv4"],
+  dataDir: "/nowhere",
   links: ["kb-1"],
   hasUnknownLinks: false,
   isPrivate: false,
@@ -46,7 +47,7 @@ export const settings: GuardSettings = {
   allowedSources: ["203.0.113.0/24"],
   nodeIp: "192.0.2.1",
   nodeAddresses: ["10.244.0.1"],
-  listeners: [listener(10249, { others: "nobody" }), listener(6443)],
+  listeners: [listener(10249, { access: "closed" }), listener(6443)],
 };
 
 export const state: GuardState = {
@@ -73,6 +74,7 @@ const network = networkOf(
 
 export interface Changes extends Partial<GuardSettings> {
   state?: Partial<GuardState>;
+  sockets?: Socket[];
   /** Whether the machine forwarded, and filtered its bridges, before the cluster started. */
   wasRouter?: true;
 }
@@ -82,10 +84,12 @@ export const modelOf = (changes: Changes = {}): Model =>
     settings: { ...settings, ...changes },
     state: { ...state, ...changes.state },
     listeners: [
-      listener(443, { others: "anyone", yields: true }),
-      listener(8443, { others: "anyone", yields: true, address: "192.0.2.1" }),
-      listener(80, { others: "anyone", yields: true, address: "127.0.0.1" }),
+      listener(443, { access: "published", yields: true }),
+      listener(30443, { access: "relayed", yields: true }),
+      listener(8443, { access: "relayed", yields: true, address: "192.0.2.1" }),
+      listener(80, { access: "relayed", yields: true, address: "127.0.0.1" }),
     ],
+    sockets: changes.sockets ?? [{ ip: "0.0.0.0", port: 443, isOwn: true }],
     network,
     original: changes.wasRouter
       ? { unforwarded: [], unfiltered: [] }

@@ -15,11 +15,13 @@ const families = { inet: 1, ip: 2, arp: 3, netdev: 5, bridge: 7, ip6: 10 } as co
 /**
  * Counts a chain's rules, or returns 0 if the chain does not exist. Undefined without root, or if a
  * transaction interrupted the dump.
+ * @param comment counts only the rules that have it
  */
 export function countRules(
   family: keyof typeof families,
   table: string,
   chain: string,
+  comment?: string,
 ): number | undefined {
   const names = [
     attribute(RULE_TABLE, Buffer.from(`${table}\0`)),
@@ -36,11 +38,13 @@ export function countRules(
     const response = Buffer.allocUnsafe(32_768);
     for (let count = 0, flags = 0; ;) {
       const length = readDescriptor(fd, response);
-      for (let at = 0; at < length; at += (response.readUInt32LE(at) + 3) & ~3, count++) {
+      for (let at = 0; at < length; at += (response.readUInt32LE(at) + 3) & ~3) {
         const type = response.readUInt16LE(at + 4);
         flags |= response.readUInt16LE(at + 6);
         if (type !== NEW_RULE)
           return type === DONE && !(flags & DUMP_INTERRUPTED) ? count : undefined;
+        if (!comment || response.subarray(at, at + response.readUInt32LE(at)).includes(comment))
+          count++;
       }
     }
   });

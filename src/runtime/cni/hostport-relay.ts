@@ -2,7 +2,7 @@
 // its successor opens them again.
 import { type Address, formatAddress } from "../../api/rules/ip.ts";
 import { PortClaims } from "../../network/guard/port-claims.ts";
-import { publicListener } from "../../network/model/ports.ts";
+import { servingListener } from "../../network/model/ports.ts";
 import type { Frontend } from "../../network/relay/model.ts";
 import { describeFailure, Relay } from "../../network/relay/relay.ts";
 import { logger } from "../../platform/log.ts";
@@ -46,7 +46,9 @@ export class RelayedHostPorts implements HostPortDriver {
     const failure = (await this.#relay.apply()).find(({ owner }) => owner === sandboxId);
     if (failure) throw new Error(`failed to open host port ${describeFailure(failure)}`);
     this.#open.add(sandboxId);
-    const sockets = frontends.map((frontend) => publicListener("a host port", frontend));
+    const sockets = frontends.map((frontend) =>
+      servingListener("a host port", "relayed", frontend),
+    );
     new PortClaims(clusterId).listen(sandboxId, sockets);
   }
 

@@ -109,7 +109,7 @@ export function guardRules(objects: readonly KubeObject[]): string[] {
   const own = new Set(addresses.flatMap((text) => parseAddress(text) ?? []).map(formatAddress));
   const parts = [
     ...ofKind(objects, "Service").map((service) => servicePart(service, true)),
-    ...slices.map((slice) => slicePart(slice, own)),
+    ...slices.map((slice) => slicePart(slice, own, [])),
     ...ofKind(objects, "Pod").map(hostNetworkPodPart),
     ...ofKind(objects, "Node").map(peerPart),
   ];

@@ -78,6 +78,8 @@ const cases: Record<ProblemCode, Case> = {
   PodTrafficFailing: {},
   RoutingConflict: MACHINE_FAULTS,
   FirewallConflict: MACHINE_FAULTS,
+  PortBlocked: { testedIn: "networking/firewalls.test.ts" },
+  PortWillClose: { testedIn: "networking/firewalls.test.ts" },
   NotTested: {},
   AdmissionFailing: MACHINE_FAULTS,
   PodsRefused: MACHINE_FAULTS,

@@ -1,13 +1,19 @@
 // Clusters behind the real firewalld and ufw, with their default settings.
 //
-// @slow-peers firewalls
+// @slow-peers firewalls releases
 import { describe, expect, test } from "bun:test";
 import { containers, exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { eventually } from "../../../src/testing/until.ts";
+import { program } from "../support/cluster.ts";
 import { type TestHost, TestNetwork } from "../support/hosts.ts";
+import { releaseExecutable, releaseInHistory } from "../support/release.ts";
 import { firewallRoot } from "../support/tools.ts";
 
 const TIMEOUT = 600_000;
+
+/** 0.11.0, which opened the published ports itself. */
+const OPENING_RELEASE = "a6657b9ce";
+const hasOpeningRelease = await releaseInHistory(OPENING_RELEASE);
 
 /**
  * Puts the firewalls' programs on the host's PATH. They run in a chroot, which the packages' own
@@ -61,20 +67,47 @@ const expectTraffic = (host: TestHost): Promise<void> =>
 
 const PUBLISH = "--ingress-address 0.0.0.0";
 
-/** A neighbor reaches the Ingress's port, and no other program's. */
-async function expectPublished(network: TestNetwork, host: TestHost): Promise<void> {
-  const connect = (port: number) =>
-    network.sh(`busybox nc -w 2 ${host.address} ${port} </dev/null && echo open || echo closed`);
+const connect = (network: TestNetwork, host: TestHost, port: number): Promise<string> =>
+  network.sh(`busybox nc -w 2 ${host.address} ${port} </dev/null && echo open || echo closed`);
+
+const commandsIn = (output: string): string[] =>
+  (output.match(/(?<=run: )sudo .*/g) ?? []).map((line) => line.replaceAll("sudo ", ""));
+
+/**
+ * A neighbor reaches the Ingress once the printed command has run, and no other program's port.
+ * @param output that of `up`
+ */
+async function openIngress(network: TestNetwork, host: TestHost, output: string): Promise<void> {
+  const commands = commandsIn(output);
+  expect(commands).toHaveLength(1);
   await host.sh("busybox httpd -p 7000; kubectl create ingress web --default-backend=web:80");
-  await eventually(async () => expect(await connect(80)).toBe("open\n"));
-  expect(await connect(7000)).toBe("closed\n");
+  await eventually(() => host.sh(`busybox nc -w 2 ${host.address} 80 </dev/null`));
+  expect(await connect(network, host, 80)).toBe("closed\n");
+  for (const command of ["status", "doctor"])
+    expect(commandsIn(await host.sh(`kubun ${command} 2>&1`))).toEqual(commands);
+  await host.sh(commands[0]!);
+  expect(await connect(network, host, 80)).toBe("open\n");
+  expect(await connect(network, host, 7000)).toBe("closed\n");
+  expect(await host.sh("kubun status 2>&1")).not.toContain("PortBlocked");
+}
+
+/** A worker joins after the one command that `token create` prints, and that the join suggests. */
+async function join(one: TestHost, two: TestHost, tool: string): Promise<void> {
+  const output = await one.sh("kubun token create 2>&1");
+  const line = `${/^(?:sudo )?(kubun join .*)/m.exec(output)![1]} --detach`;
+  const commands = commandsIn(output);
+  expect(commands).toHaveLength(1);
+  const refusal = await two.sh(`! ${line} 2>&1`);
+  expect(refusal.replaceAll("sudo ", "")).toContain(`${`${tool}:`.padEnd(11)}${commands[0]}\n`);
+  await one.sh(commands[0]!);
+  await two.sh(line);
 }
 
 describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
   "Debian 13's firewalls",
   () => {
     test(
-      "with firewalld, pods of two machines work unaided, also after a reload, and nothing stays",
+      "with firewalld, pods of two machines work, also after a reload, and nothing stays",
       async () => {
         await using network = await TestNetwork.create();
         const one = await bootHost(network, "one", START_FIREWALLD);
@@ -86,15 +119,12 @@ describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
           /✓ firewall +inet firewalld \S+.* would stop pods/,
         );
 
-        expect(await one.sh(`kubun up --name dev --detach ${PUBLISH} 2>&1`)).not.toContain("✗");
-        // The API server's port is the user's to open.
-        await one.sh(
-          "firewall-cmd --add-port=6443/tcp; firewall-cmd --permanent --add-port=6443/tcp",
-        );
-        await two.sh(`${(await one.sh("kubun token create")).trim()} --detach`);
+        const output = await one.sh(`kubun up --name dev --detach ${PUBLISH} 2>&1`);
+        expect(output).not.toContain("✗");
+        await join(one, two, "firewalld");
         await one.ok(["sh", "-ec", START_PODS, "two"]);
         await expectTraffic(one);
-        await expectPublished(network, one);
+        await openIngress(network, one, output);
         const metrics = `kubectl exec client -- /busybox nc -w 2 ${two.address} 10249 </dev/null`;
         await eventually(() => one.sh(metrics));
         expect(await one.sh("firewall-cmd --zone=trusted --list-interfaces")).toContain("kb-");
@@ -105,6 +135,7 @@ describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
         for (const host of [one, two]) await host.sh(RELOAD_FIREWALLD);
         await expectTraffic(one);
         await eventually(() => one.sh("kubun status"));
+        expect(await connect(network, one, 80)).toBe("open\n");
 
         await two.sh("kubun leave");
         await one.sh("kubun down --name dev --grace-period 0");
@@ -114,23 +145,60 @@ describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
     );
 
     test(
-      "with ufw, pods work unaided, also after a reload, and nothing stays",
+      "with ufw, pods of two machines work, also after a reload, and nothing stays",
       async () => {
         await using network = await TestNetwork.create();
-        const host = await bootHost(network, "one", "ufw --force enable");
-        const rules = "chroot /run/firewalls iptables -S | sort";
-        const before = await host.sh(rules);
+        const one = await bootHost(network, "one", "ufw --force enable");
+        const two = await bootHost(network, "two", "ufw --force enable");
+        const rules = "chroot /run/firewalls iptables -S | grep -v ufw-user-input | sort";
+        const before = await one.sh(rules);
         expect(before).toContain("-P FORWARD DROP\n-P INPUT DROP\n");
 
-        expect(await host.sh(`kubun up --name dev --detach ${PUBLISH} 2>&1`)).not.toContain("✗");
-        await host.ok(["sh", "-ec", START_PODS, "one"]);
-        await expectTraffic(host);
-        await expectPublished(network, host);
-        await host.sh("ufw reload");
-        await expectTraffic(host);
+        const output = await one.sh(`kubun up --name dev --detach ${PUBLISH} 2>&1`);
+        expect(output).not.toContain("✗");
+        await join(one, two, "ufw");
+        await one.ok(["sh", "-ec", START_PODS, "two"]);
+        await expectTraffic(one);
+        await openIngress(network, one, output);
+        for (const host of [one, two]) await host.sh("ufw reload");
+        await expectTraffic(one);
 
+        await two.sh("kubun leave");
+        await one.sh("kubun down --name dev --grace-period 0");
+        expect([await one.sh(rules), await two.sh(rules)]).toEqual([before, before]);
+      },
+      TIMEOUT,
+    );
+
+    test.skipIf(lacks(hasOpeningRelease)).each([
+      ["ufw", "ufw --force enable"],
+      ["firewalld", START_FIREWALLD],
+    ])(
+      "with %s, doctor names the ports that 0.11.0 has opened, and taking its cluster over closes them",
+      async (_, startFirewall) => {
+        await using network = await TestNetwork.create();
+        const host = await bootHost(network, "one", startFirewall);
+        host.install([await releaseExecutable(OPENING_RELEASE)]);
+        const flags = "--bind-address 0.0.0.0 --proxy-arg metrics-bind-address=0.0.0.0:10249";
+        await host.sh(`kubun up --name dev --detach ${flags}`);
+        await host.ok(["sh", "-ec", START_PODS, "one"]);
+        const ports = () => Promise.all([6443, 10249].map((port) => connect(network, host, port)));
+        await eventually(async () => expect(await ports()).toEqual(["open\n", "open\n"]));
+
+        host.install(program);
+        const report = await host.sh("kubun doctor 2>&1");
+        expect(report).toMatch(/PortWillClose.* 6443 of the API server/);
+        expect(report).toMatch(/PortWillClose.* 10249 of kube-proxy/);
+        expect(report).not.toMatch(/✓ firewall/);
+        await host.sh("kubun up --name dev --detach --disable metrics-endpoints");
+        await eventually(async () => expect(await ports()).toEqual(["closed\n", "closed\n"]));
+        await expectTraffic(host);
+        await host.sh(commandsIn(report).join("\n"));
+        expect(await ports()).toEqual(["open\n", "open\n"]);
         await host.sh("kubun down --name dev --grace-period 0");
-        expect(await host.sh(rules)).toBe(before);
+        expect(await host.sh("nft list ruleset; ip xfrm policy")).not.toMatch(
+          /kubun|priority \d{9}/,
+        );
       },
       TIMEOUT,
     );

@@ -126,7 +126,9 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
           stdout: expect.stringContaining("(ip filter INPUT) drops port 7000/tcp"),
         }),
       );
-      expect(await reach(6443)).toMatchObject({ code: 0 });
+      expect(await host.run(["kubun", "reach", "web", "10.244.0.1:6443"])).toMatchObject({
+        code: 0,
+      });
       await host.sh(`kubectl create service externalname db --external-name ${host.address}
         kubectl create ingress db --rule='db.localhost/*=db:7000'`);
       await eventually(async () => {
@@ -203,6 +205,9 @@ describe.skipIf(lacks(...containers, "kubectl", "iptables"))("a cluster", () => 
       const targets = { ...address, ...ingress, endpoint: all.endpoint };
       await expectReached(neighbor, targets, {});
       await host.sh("kubun up --name dev --detach --ingress-address 0.0.0.0");
+      await expectReached(host, ingress, ingress);
+      await expectReached(neighbor, targets, address);
+      await host.sh("iptables -A INPUT -p tcp --dport 80 -j ACCEPT");
       await expectReached(neighbor, targets, { ...address, ...ingress });
       await host.sh("kubun down --name dev --grace-period 0");
     },

@@ -7,7 +7,7 @@ import {
   METRICS_PORT,
 } from "../../../gateway/settings.ts";
 import { PortClaims } from "../../../network/guard/port-claims.ts";
-import { INGRESS_CONTROLLER, publicListener } from "../../../network/model/ports.ts";
+import { INGRESS_CONTROLLER, servingListener } from "../../../network/model/ports.ts";
 import type { Component } from "../../../platform/component.ts";
 import type { KeyPair } from "../../../platform/crypto/certificate.ts";
 import { readJson } from "../../../platform/files.ts";
@@ -62,12 +62,12 @@ class GatewayProgram extends Gateway {
     const transport = transportOf(api, { stripManagedFields: false });
     const dialer = new PodDialer(options.nodeName, podUid, runtimeSocket);
     const policies = new GatewayPolicies(transport, options.nodeName);
-    // These open the firewall. Only `heldPorts` are refused to pods.
+    // These open the firewall to the cluster. Only `heldPorts` are refused to pods.
     const claim = (sockets: readonly { address: string; port: number }[]): void =>
       new PortClaims(clusterId).listen(
         "gateway",
         sockets.map(({ address, port }) =>
-          publicListener(INGRESS_CONTROLLER, { ip: address, protocol: "tcp", port }),
+          servingListener(INGRESS_CONTROLLER, "published", { ip: address, protocol: "tcp", port }),
         ),
       );
     super({

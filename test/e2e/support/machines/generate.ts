@@ -13,6 +13,13 @@ export interface Side {
 
 export type Event = "connect" | "reload" | "kill" | "terminate" | "up" | "revoke" | "down";
 
+/** Another program's rules that set the packet mark, and that redirect two ports. */
+export interface Marks {
+  value: number;
+  /** "mangle" is in the input and forward hooks, and "filter" is in the firewall's own input chain. */
+  place: "raw" | "prerouting" | "mangle" | "filter";
+}
+
 export interface Machine {
   seed: number;
   uplink: "eth0" | "bridge" | "macvlan";
@@ -22,6 +29,11 @@ export interface Machine {
   /** Two virtual machines on a bridge, which use the cluster's CIDRs among themselves. */
   guests: "none" | "early" | "late";
   firewall: "none" | "iptables" | "nftables";
+  /** Whom the firewall admits to the published ports. "printed" runs the commands that `up` prints. */
+  admits: "nobody" | "office" | "printed";
+  marks: Marks | undefined;
+  /** Other programs listen on the numbers of the components' ports, on one address or on all. */
+  servers: "none" | "address" | "wildcard";
   wasForwarding: boolean;
   wasFilteringBridges: boolean;
   /** A masquerade rule for all traffic, which does nothing while forwarding is off. */
@@ -35,6 +47,7 @@ export interface Machine {
   allowsSource: boolean;
   ingress: "none" | "private" | "published";
   publishesApi: boolean;
+  publishesMetrics: boolean;
   hasRegistry: boolean;
   /** A pod and a Service ask for ports of the cluster's components. */
   hasPortThieves: boolean;
@@ -43,6 +56,9 @@ export interface Machine {
 
 /** Some look like those of kubun, Calico or Docker. */
 const LINK_NAMES = ["wg0", "tun0", "eth1", "br-lan", "c0ffee", "kb-lab", "docker1", "wlan0"];
+
+/** The last is kubun's own, which the manual reserves for the chains of the firewall itself. */
+const MARKS = [1, 80, 0xe1f1, 0x4000, 0xffff, 0xffff_ffff, 0xa000_0050];
 
 const STORIES: readonly (readonly Event[])[] = [
   [],
@@ -79,13 +95,18 @@ export function generateMachine(seed: number): Machine {
   // Links may also appear while no process of the cluster runs.
   if (sides.some(({ isLate }) => isLate) || docker === "late" || guests === "late")
     events.splice(Math.floor(random() * (events.length + 1)), 0, "connect");
+  const place = pick<Marks["place"]>("raw", "prerouting", "mangle", "filter");
+  const value = pick(...MARKS.slice(0, place === "filter" ? -1 : undefined));
   return {
     seed,
     uplink: pick("eth0", "bridge", "macvlan"),
     sides,
     docker,
     guests,
-    firewall: pick("none", "none", "iptables", "nftables"),
+    firewall: pick("none", "iptables", "nftables"),
+    admits: pick("nobody", "office", "printed"),
+    marks: chance(0.4) ? { value, place } : undefined,
+    servers: network === "isolated" ? "none" : pick("none", "address", "wildcard"),
     wasForwarding: docker === "early" || chance(0.1),
     wasFilteringBridges: chance(0.3),
     hasIdleNat: chance(0.15),
@@ -97,7 +118,8 @@ export function generateMachine(seed: number): Machine {
     hasWorker,
     allowsSource,
     ingress: isOrdinary && chance(0.25) ? pick("private", "published", "published") : "none",
-    publishesApi: isOrdinary && chance(0.15),
+    publishesApi: isOrdinary && chance(0.35),
+    publishesMetrics: isOrdinary && chance(0.25),
     hasRegistry: isOrdinary && chance(hasWorker ? 0.6 : 0.05),
     hasPortThieves: network !== "plugin" && chance(0.12),
     events,

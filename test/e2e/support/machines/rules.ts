@@ -6,9 +6,10 @@ import type { Machine } from "./generate.ts";
 /** The table's columns and rows, in their order. */
 const SOURCES = ["machine", "pod", "peer", "container", "allowed", "other"] as const;
 const TARGETS = [
-  "published",
+  "forwarded",
   "inside",
   "component",
+  "published",
   "endpoint",
   "otherPort",
   "loopback",
@@ -35,14 +36,20 @@ export interface Moment {
   isServing: boolean;
   /** Whether the cluster has had the chance to see the machine's links and rules as they are. */
   isCurrent: boolean;
+  /** Whether kubun's tables may be missing after a flush. */
+  isFlushed: boolean;
 }
 
-/** Whether a connection must succeed or must fail. Undefined if either may happen. */
+/**
+ * Whether a connection must succeed or must fail. Undefined if either may happen.
+ * @param isListed whether a rule of the firewall admits this source to this port
+ */
 export function mustConnect(
   source: SourceKind,
   target: TargetKind,
   machine: Machine,
-  { isServing, isCurrent }: Moment,
+  { isServing, isCurrent, isFlushed }: Moment,
+  isListed: boolean,
 ): boolean | undefined {
   const hasFirewall = machine.firewall !== "none";
   const onceServing = (isOpen: boolean) => (isOpen && !isServing ? undefined : isOpen);
@@ -51,13 +58,15 @@ export function mustConnect(
     return isCurrent ? true : undefined;
   }
   const word = table[TARGETS.indexOf(target)]![SOURCES.indexOf(source)];
+  // The manual states this limit: without the tables, a packet that another rule marks is not blocked.
+  if (isFlushed && machine.marks && word !== "Firewall" && !hasFirewall) return undefined;
   switch (word) {
     case "Yes":
       return onceServing(true);
     case "No":
       return false;
     case "Firewall":
-      return onceServing(!hasFirewall);
+      return onceServing(!hasFirewall || isListed);
     case "Router":
       return onceServing(machine.wasForwarding && !hasFirewall);
     case "NAT":

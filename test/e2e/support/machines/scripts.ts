@@ -12,7 +12,23 @@ export const ports = {
   other: 7000,
   loopback: 7001,
   docker: 7002,
+  toOtherPort: 7003,
+  toOtherNetwork: 7004,
 } as const;
+
+/** The ports that a firewall with a list of allowed hosts names. */
+export const LISTED_PORTS: readonly number[] = [80, 443, 6443, 10249, ports.other];
+
+/** The ports of components on which other programs listen from the start. */
+export function serverPorts(machine: Machine): number[] {
+  const { servers, publishesMetrics, ingress } = machine;
+  if (servers === "none") return [];
+  return [
+    ...[2379, 9153, 10250, 10259],
+    ...(publishesMetrics ? [] : [10249]),
+    ...(ingress === "none" ? [10290] : []),
+  ];
+}
 
 /** IPv4 first. */
 export const addresses = {
@@ -129,23 +145,63 @@ const CLOSING_RULES = [
   "meta l4proto udp reject; meta l4proto tcp reject with tcp reset; reject",
 ];
 
+/** A mark in the firewall's own chain would replace kubun's, so there it is only for outsiders. */
+function markRules({ marks, firewall }: Machine): string[] {
+  if (!marks) return [];
+  const { value, place } = marks;
+  const chain = (hook: string, priority: number, match = "iifname != lo"): string =>
+    `chain ${hook} { type filter hook ${hook} priority ${priority}; ${match} meta mark set ${value}; }`;
+  const outsiders = `ip saddr { ${addresses.gateway[0]}, 192.168.0.0/16 } tcp dport { ${LISTED_PORTS} }`;
+  const chains = {
+    raw: [chain("prerouting", -300)],
+    prerouting: [chain("prerouting", -150)],
+    mangle: [chain("input", -150), chain("forward", -150)],
+    filter: [chain("input", -1, outsiders)],
+  };
+  const inFirewall = {
+    none: ":",
+    iptables: `iptables -I INPUT -s ${addresses.gateway[0]} -j MARK --set-mark ${value}`,
+    nftables: `nft insert rule inet filter input ip saddr ${addresses.gateway[0]} meta mark set ${value}`,
+  };
+  return [
+    `nft 'table inet marks {\n${chains[place].join("\n")}\n}'`,
+    place === "filter" ? inFirewall[firewall] : ":",
+    `nft 'table ip redirects { chain in { type nat hook prerouting priority dstnat
+  tcp dport ${ports.toOtherPort} dnat to 198.19.0.11:${ports.other}
+  tcp dport ${ports.toOtherNetwork} dnat to ${addresses.side(0)[0]}:${ports.other}; }; }'`,
+  ];
+}
+
 /** The manual says to open the API server's port for machines that join. */
-export function loadFirewall({ seed, firewall, hasIdleNat, hasWorker }: Machine): string {
+export function loadFirewall(machine: Machine): string {
+  const { seed, firewall, hasIdleNat, hasWorker, admits } = machine;
+  const [office, officeV6] = addresses.allowed;
+  const listed = (rule: string): string[] => (admits === "office" ? [rule] : []);
+  const multiport = `-p tcp -m multiport --dports ${LISTED_PORTS}`;
+  const nftRules = [
+    ...(hasWorker ? ["ip saddr 198.19.0.12 tcp dport 6443 accept"] : []),
+    ...listed(`ip saddr ${office} tcp dport { ${LISTED_PORTS} } accept`),
+    ...listed(`ip6 saddr ${officeV6} tcp dport { ${LISTED_PORTS} } accept`),
+  ];
   const closing = CLOSING_RULES[seed % CLOSING_RULES.length];
   const scripts = {
     none: ":",
     iptables: [
-      iptablesRules("iptables", ...(hasWorker ? ["-s 198.19.0.12 -p tcp --dport 6443"] : [])),
-      iptablesRules("ip6tables", "-p ipv6-icmp"),
+      iptablesRules(
+        "iptables",
+        ...(hasWorker ? ["-s 198.19.0.12 -p tcp --dport 6443"] : []),
+        ...listed(`-s ${office} ${multiport}`),
+      ),
+      iptablesRules("ip6tables", "-p ipv6-icmp", ...listed(`-s ${officeV6} ${multiport}`)),
     ].join("\n"),
     nftables: `nft 'table inet filter {
   chain input { type filter hook input priority filter; iif lo accept; ct state established,related accept
-    meta l4proto ipv6-icmp accept; ${hasWorker ? "ip saddr 198.19.0.12 tcp dport 6443 accept; " : ""}${closing}; }
+    meta l4proto ipv6-icmp accept; ${[...nftRules, closing].join("; ")}; }
   chain forward { type filter hook forward priority filter; policy drop; ct state established,related accept; }
 }'`,
   };
   const nat = `nft 'table ip idle { chain out { type nat hook postrouting priority 120; ip saddr 198.19.0.0/24 ip daddr 192.168.0.0/16 masquerade; }; }'`;
-  return [scripts[firewall], ...(hasIdleNat ? [nat] : [])].join("\n");
+  return [scripts[firewall], ...(hasIdleNat ? [nat] : []), ...markRules(machine)].join("\n");
 }
 
 /** Adds the links that exist from the start, or those that appear later. */
@@ -228,6 +284,7 @@ export function upCommand(machine: Machine, allowsSource: boolean): string {
     machine.allowsSource && `--allow-from '${allowsSource ? allowed : ""}'`,
     machine.ingress === "published" && "--ingress-address 0.0.0.0",
     machine.publishesApi && "--bind-address 0.0.0.0",
+    machine.publishesMetrics && "--proxy-arg metrics-bind-address=0.0.0.0:10249",
     machine.hasRegistry && "--registry",
   ]
     .filter(Boolean)

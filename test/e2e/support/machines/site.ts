@@ -76,7 +76,9 @@ class Site {
   readonly #sockets: Sockets;
   #sources: Source[] = [];
   #targets: Target[] = [];
-  #moment: Moment = { isServing: false, isCurrent: false };
+  #moment: Moment = { isServing: false, isCurrent: false, isFlushed: false };
+  /** What `up` has printed to open the firewall, if the machine's owner runs it. */
+  #commands = "";
   #after = "start";
   #isRunning = false;
   #hasDocker = false;
@@ -99,8 +101,16 @@ class Site {
     await this.#network.sh(scripts.routeThrough(own));
     this.#addMachine(own);
     this.#addLinks("early");
-    await this.#watch(one.sh(scripts.upCommand(machine, this.#allowsSource)));
+    const up = one.sh(`${scripts.upCommand(machine, this.#allowsSource)} 2>&1`);
+    await this.#watch(up);
+    await this.#followAdvice(await up);
     this.#isRunning = true;
+    // `up` refuses a port that is in use, so this server comes later.
+    if (machine.servers === "address" && !machine.publishesApi && !machine.hasWorker) {
+      const server = { kind: "otherPort", ips: [one.address], port: 6443 } as const;
+      this.#sockets.listen(netnsOf(one), one.address, server.port);
+      this.#targets.push({ ...server, name: "another program's 6443" });
+    }
     const two = machine.hasWorker ? await this.#joinWorker() : undefined;
     const items = scripts.objectsOf(machine, one.address);
     const build = `mkdir box; cp "$(command -v busybox)" box; kubun image build box -t box:1`;
@@ -117,9 +127,13 @@ class Site {
 
   async happen(event: Event): Promise<void> {
     const [machine, one] = [this.#machine, this.#one];
-    const { isCurrent } = this.#moment;
+    const { isCurrent, isFlushed } = this.#moment;
     this.#after = this.#after === "start" ? event : `${this.#after}, ${event}`;
-    this.#moment = { isServing: false, isCurrent: false };
+    this.#moment = {
+      isServing: false,
+      isCurrent: false,
+      isFlushed: isFlushed || event === "reload",
+    };
     switch (event) {
       case "connect":
         await one.sh(scripts.addLinks(machine, "late"));
@@ -127,7 +141,9 @@ class Site {
         break;
       case "reload": {
         const docker = this.#hasDocker ? scripts.loadDockerRules(machine) : "";
-        await one.sh(`nft flush ruleset\n${scripts.loadFirewall(machine)}\n${docker}`);
+        await one.sh(
+          `nft flush ruleset\n${scripts.loadFirewall(machine)}\n${docker}\n${this.#commands}`,
+        );
         break;
       }
       case "kill":
@@ -160,6 +176,33 @@ class Site {
     if (this.#isRunning) await this.#settle();
   }
 
+  /** `up` must name the published ports that no rule names, and no others. */
+  async #followAdvice(output: string): Promise<void> {
+    const { firewall, admits, publishesApi, publishesMetrics, ingress, hasWorker } = this.#machine;
+    const commands = output.match(/(?<=sudo )(iptables|nft) .*/g) ?? [];
+    const printed = commands.flatMap((command) => command.match(/\b\d{2,}\b/g) ?? []);
+    const expected = [
+      ...(publishesMetrics ? [10249] : []),
+      ...(ingress === "published" ? [443] : []),
+      ...(publishesApi && !hasWorker ? [6443] : []),
+      ...(ingress === "published" ? [80] : []),
+    ].filter(() => firewall !== "none" && admits !== "office");
+    if (printed.sort().join() !== expected.join())
+      this.#report("wrongly closed", `up prints commands for [${printed}], not [${expected}]`);
+    if (admits !== "printed") return;
+    this.#commands = commands.join("\n");
+    await this.#one.sh(this.#commands);
+  }
+
+  /** Whether a rule of the firewall admits the source. */
+  #isListed({ name }: Source, { kind, port, ips }: Target): boolean {
+    const isOnOne = ips[0] === this.#one.address;
+    if (isOnOne && kind === "published" && this.#commands.includes(` ${port}`)) return true;
+    return (
+      name === "office" && this.#machine.admits === "office" && scripts.LISTED_PORTS.includes(port)
+    );
+  }
+
   #addMachine(own: readonly string[]): void {
     const [machine, netns] = [this.#machine, netnsOf(this.#one)];
     const lan = this.#network.netns;
@@ -190,20 +233,41 @@ class Site {
     const [v4 = ""] = own;
     const node = [addresses.node[0]];
     this.#serve(netns, { name: "endpoint", kind: "endpoint", ips: [v4], port: ports.database });
+    const taken = scripts.serverPorts(machine);
+    const isWildcard = machine.servers === "wildcard";
+    for (const port of taken) {
+      const server = { name: `another program's ${port}`, kind: "otherPort", port } as const;
+      this.#sockets.listen(netns, isWildcard ? "::" : v4, port);
+      this.#targets.push({ ...server, ips: isWildcard ? own : [v4] });
+      const isFor = ({ name }: Source): boolean => name === "pod";
+      if (isWildcard)
+        this.#targets.push({ ...server, name: `${server.name} on the node`, ips: node, isFor });
+    }
+    if (machine.marks)
+      this.#targets.push({
+        name: "redirect to another port",
+        kind: "otherPort",
+        ips: [v4],
+        port: ports.toOtherPort,
+        isFor: ({ name }) => name === "neighbor" || name === "pod",
+      });
+    const components = [6443, 9153, 10249, 10250, 10259];
     this.#targets.push(
       { name: "API Service", kind: "inside", ips: ["10.96.0.1"], port: 443 },
       { name: "cluster DNS", kind: "inside", ips: ["10.96.0.10"], port: 53 },
       { name: "endpoint's Service", kind: "inside", ips: addresses.database, port: ports.database },
-      { name: "endpoint's node port", kind: "published", ips: [v4], port: ports.databaseNodePort },
-      { name: "LAN endpoint's node port", kind: "published", ips: [v4], port: ports.lanNodePort },
-      ...[6443, 9153, 10249, 10250, 10259].map(
-        (port): Target => ({ name: `node's ${port}`, kind: "component", ips: node, port }),
-      ),
+      { name: "endpoint's node port", kind: "forwarded", ips: [v4], port: ports.databaseNodePort },
+      { name: "LAN endpoint's node port", kind: "forwarded", ips: [v4], port: ports.lanNodePort },
+      ...components
+        .filter((port) => !(isWildcard && taken.includes(port)))
+        .map((port): Target => ({ name: `node's ${port}`, kind: "component", ips: node, port })),
     );
     if (machine.hasRegistry)
       this.#targets.push({ name: "registry", kind: "component", ips: node, port: 5000 });
     if (machine.publishesApi)
       this.#targets.push({ name: "--bind-address", kind: "published", ips: [v4], port: 6443 });
+    if (machine.publishesMetrics)
+      this.#targets.push({ name: "--proxy-arg", kind: "published", ips: [v4], port: 10249 });
     if (machine.ingress === "published")
       this.#targets.push({ name: "--ingress-address", kind: "published", ips: [v4], port: 80 });
     if (machine.ingress !== "none")
@@ -224,6 +288,14 @@ class Site {
         port: ports.other,
         isFor: (source) => source.netns !== netns && !source.name.includes("worker"),
       });
+      if (index === 0 && machine.marks && machine.network !== "isolated")
+        this.#targets.push({
+          name: "redirect to another network",
+          kind: "otherPort",
+          ips: [one.address],
+          port: ports.toOtherNetwork,
+          isFor: ({ name }) => name === "neighbor",
+        });
     }
     if (machine.docker === when) {
       const netns = netnsOf(one, "container");
@@ -233,7 +305,7 @@ class Site {
       this.#sockets.listen(netns, "::", ports.other);
       this.#targets.push({
         name: "Docker's port",
-        kind: "published",
+        kind: "forwarded",
         ips: [one.address],
         port: ports.docker,
         isFor: ({ name }) => name === "neighbor",
@@ -259,27 +331,31 @@ class Site {
     this.#serve(netns, { name: "pod", kind: "inside", ips, port: ports.web, isFor });
     if (network === "plugin") return;
     const own = [one.address, one.addressV6].slice(0, ips.length);
-    const published = { kind: "published", ips: own } as const;
+    const forwarded = { kind: "forwarded", ips: own } as const;
     const clusterIps = addresses.clusterIp.slice(0, ips.length);
     this.#targets.push(
       { name: "cluster IP", kind: "inside", ips: clusterIps, port: ports.web },
-      { name: "load balancer", kind: "published", ips: addresses.loadBalancer, port: ports.web },
-      { ...published, name: "node port", port: ports.nodePort },
+      { name: "load balancer", kind: "forwarded", ips: addresses.loadBalancer, port: ports.web },
+      { ...forwarded, name: "node port", port: ports.nodePort },
       {
         name: "node port on localhost",
-        kind: "published",
+        kind: "forwarded",
         ips: ["127.0.0.1"],
         port: ports.nodePort,
         isFor: ({ kind }) => kind === "machine",
       },
-      ...(nodes === 1 ? [{ ...published, name: "host port", port: ports.hostPort }] : []),
+      ...(nodes === 1 ? [{ ...forwarded, name: "host port", port: ports.hostPort }] : []),
     );
   }
 
   async #joinWorker(): Promise<TestHost> {
     const two = await this.#network.host("two", { number: 12 });
     const join = (await this.#one.sh("kubun token create")).trim();
-    await two.sh(`${scripts.boot(this.#machine, [two.address, two.addressV6])}\n${join} --detach`);
+    await two.sh(scripts.boot(this.#machine, [two.address, two.addressV6]));
+    const { servers } = this.#machine;
+    if (servers !== "none")
+      this.#sockets.listen(netnsOf(two), servers === "address" ? two.address : "::", 10256);
+    await two.sh(`${join} --detach`);
     return two;
   }
 
@@ -297,8 +373,19 @@ class Site {
     this.#serve(netns, { ...there, name: "worker's port", kind: "otherPort", port: ports.other });
     this.#serve(pod.netns, { name: "worker's pod", kind: "inside", ips: pod.ips, port: ports.web });
     this.#targets.push(
-      { ...there, name: "worker's metrics", kind: "component", port: 10249 },
-      { ...there, name: "worker's node port", kind: "published", port: ports.nodePort },
+      {
+        ...there,
+        name: "worker's metrics",
+        kind: this.#machine.publishesMetrics ? "published" : "component",
+        port: 10249,
+      },
+      {
+        ...there,
+        name: "worker's 10256",
+        kind: this.#machine.servers === "none" ? "component" : "otherPort",
+        port: 10256,
+      },
+      { ...there, name: "worker's node port", kind: "forwarded", port: ports.nodePort },
     );
   }
 
@@ -372,7 +459,9 @@ class Site {
 
   #mustConnect(source: Source, target: Target): boolean | undefined {
     const machine = this.#machine;
-    const ask = (kind: SourceKind) => mustConnect(kind, target.kind, machine, this.#moment);
+    const isListed = this.#isListed(source, target);
+    const ask = (kind: SourceKind) =>
+      mustConnect(kind, target.kind, machine, this.#moment, isListed);
     // Nothing tells a bridge of veths from Docker's, but no NAT rule asks to route its traffic.
     if (source.name.endsWith("veth-bridge") && ["inside", "component"].includes(target.kind))
       return undefined;
@@ -410,7 +499,7 @@ class Site {
 
   /** Waits for all that must connect, and then tries all that must not. */
   async #settle(): Promise<void> {
-    this.#moment = { isServing: true, isCurrent: true };
+    this.#moment = { isServing: true, isCurrent: true, isFlushed: false };
     const { true: open = [], false: closed = [] } = Object.groupBy(this.#probes(), (probe) =>
       String(probe.mustConnect),
     );
