@@ -28,9 +28,9 @@ function tryClaim(path: string): FileLock | undefined {
   return undefined;
 }
 
-async function removeAbandoned(): Promise<void> {
-  for (const name of await readdirOrEmpty(tmpdir())) {
-    const path = join(tmpdir(), name);
+async function removeAbandoned(parent: string): Promise<void> {
+  for (const name of await readdirOrEmpty(parent)) {
+    const path = join(parent, name);
     const stats = NAME.test(name) ? lstatSync(path, { throwIfNoEntry: false }) : undefined;
     if (!stats?.isDirectory() || stats.uid !== process.getuid?.()) continue;
     using lock = tryClaim(path);
@@ -39,22 +39,25 @@ async function removeAbandoned(): Promise<void> {
 }
 
 /** Deletes this user's temporary directories whose process is gone. Never rejects. */
-export const removeAbandonedDirectories = (): Promise<void> =>
-  removeAbandoned().catch((err: unknown) =>
+export const removeAbandonedDirectories = (parent: string = tmpdir()): Promise<void> =>
+  removeAbandoned(parent).catch((err: unknown) =>
     logger("kubun").info("Failed to delete an abandoned temporary directory", { err }, 1),
   );
 
 /**
- * Creates a private directory in TMPDIR, and deletes the abandoned ones of this user. Disposing of
+ * Creates a private directory, and deletes the abandoned ones of this user. Disposing of
  * the result deletes it, and so does `process.exit`.
  *
  * @param purpose lowercase letters for its name
  */
-export async function temporaryDirectory(purpose: string): Promise<TemporaryDirectory> {
-  await removeAbandonedDirectories();
+export async function temporaryDirectory(
+  purpose: string,
+  parent: string = tmpdir(),
+): Promise<TemporaryDirectory> {
+  await removeAbandonedDirectories(parent);
   for (;;) {
     const random = crypto.getRandomValues(Buffer.alloc(8)).toString("hex");
-    const path = join(tmpdir(), `kubun-${purpose}-${random}.tmp`);
+    const path = join(parent, `kubun-${purpose}-${random}.tmp`);
     mkdirSync(path, { mode: 0o700 });
     // Another process may take it for abandoned before this one has the lock.
     const lock = tryClaim(path);

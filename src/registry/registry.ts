@@ -35,6 +35,8 @@ export interface NodeAccess {
 
 export interface RegistryOptions {
   dir: string;
+  /** By default, the storage in `dir` is opened. */
+  storage?: Storage;
   /** With 0, the kernel picks a free port. */
   port: number;
   source: ImageSource;
@@ -179,7 +181,7 @@ export class Registry implements Component {
 
   async start(): Promise<void> {
     const { dir, source, nodes, publishedHost, users, socket } = this.#options;
-    const storage = new Storage(dir);
+    const storage = this.#options.storage ?? new Storage(dir);
     const api = registryApi(storage, source);
     // A large layer may take longer than the default of five minutes.
     const createLocal = (check = userCheck(users)): Server =>

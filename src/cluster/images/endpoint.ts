@@ -56,6 +56,7 @@ function imageCalls(runtimeSocket: string, nodeDir: string): ImageCalls {
     },
     list: () => onNode((images) => images.list()),
     find: (name) => onNode((images) => images.find(name)),
+    layers: () => onNode((images) => images.layers()),
     remove: (name) => onNode((images) => images.remove(name)),
     unused: () => onNode((images) => images.unused()),
     pull: (name, login) => onNode((images) => images.pull(name, login)),

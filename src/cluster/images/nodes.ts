@@ -75,6 +75,11 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
     list: () => first.list(),
     replacedSize: () => first.replacedSize(),
     find: (name) => first.find(name),
+    async layers() {
+      const lists = await onAllNodes((node) => node.layers());
+      if (lists.includes(undefined)) return undefined;
+      return [...lists.map((list) => new Set(list)).reduce((a, b) => a.intersection(b))];
+    },
     base: (name, scratch) => first.base(name, scratch),
     export: (name, options) => first.export(name, options),
     async pullBase(name) {

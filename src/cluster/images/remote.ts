@@ -59,6 +59,8 @@ export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
     },
     list: () => call("list"),
     find: (name) => call("find", name),
+    // A node that cannot tell gets the whole image.
+    layers: () => call("layers").catch(() => undefined),
     remove: (name) => call("remove", name),
     unused: () => call("unused"),
     pull: (name, login) => (login === undefined ? call("pull", name) : call("pull", name, login)),

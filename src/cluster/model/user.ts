@@ -1,9 +1,7 @@
 // Identifies the user who runs this command, also under sudo and in a rootless cluster.
 
-import { readText } from "../../platform/files.ts";
+import { homeOf } from "../../platform/accounts.ts";
 import { homeDirectory } from "../../platform/home-directory.ts";
-import { runSync } from "../../platform/process.ts";
-import { which } from "../../platform/runtime/which.ts";
 
 export interface Owner {
   uid: number;
@@ -50,11 +48,5 @@ export function sudoUser(
 /** The home directory of the person who runs this command: with sudo, not root's. */
 export function invokingHome(): string {
   const user = sudoUser();
-  if (!user) return homeDirectory();
-  // Accounts may come from LDAP, and musl's systems may lack getent.
-  const entries = which("getent")
-    ? runSync(["getent", "passwd", String(user.uid)]).stdout
-    : (readText("/etc/passwd") ?? "");
-  const fields = entries.split("\n").map((line) => line.split(":"));
-  return fields.find((entry) => entry[2] === String(user.uid))?.[5] || homeDirectory();
+  return (user && homeOf(user.uid)) || homeDirectory();
 }

@@ -2,15 +2,17 @@
 
 import { existsSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type BaseSources, openBase } from "../../cluster/images/builders/bases.ts";
 import { type BuildFlag, layerDigestsDir } from "../../cluster/images/builders/builder.ts";
 import { buildWith } from "../../cluster/images/builders/external.ts";
-import type { ClusterImages } from "../../cluster/images/nodes.ts";
+import { explainFullDisk } from "../../cluster/model/full-disk.ts";
 import { chownToSudoUser } from "../../cluster/model/owner.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
+import { which } from "../../platform/runtime/which.ts";
 import type { BuildArgs } from "../../runtime/build/arguments.ts";
 import {
   type BaseImage,
@@ -22,17 +24,16 @@ import {
 import { BuildContext } from "../../runtime/build/context.ts";
 import { copiedCredentials } from "../../runtime/build/copied-credentials.ts";
 import { nameAndValue } from "../../runtime/build/dockerfile.ts";
+import { workTreeOf } from "../../runtime/build/git.ts";
 import { LayerDigests } from "../../runtime/build/layer-digests.ts";
-import {
-  type FileFinder,
-  filesOfArchive,
-  whyNothingToRun,
-} from "../../runtime/build/nothing-to-run.ts";
-import { readBuildFile } from "../../runtime/build/patterns.ts";
+import { type FileFinder, whyNothingToRun } from "../../runtime/build/nothing-to-run.ts";
+import { ignoreLines, readBuildFile } from "../../runtime/build/patterns.ts";
 import { isPackage, openProject, whyNoCommand } from "../../runtime/build/project.ts";
 import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
+import { type Selection, selectFiles } from "../../runtime/build/selection.ts";
 import { inspectArchive } from "../../runtime/images/archive.ts";
 import { MISSING_LABEL, missingFilesWarning } from "../../runtime/images/bun-userland.ts";
+import { quoted } from "../../runtime/images/bytes.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import {
   bool,
@@ -44,11 +45,12 @@ import {
   UsageError,
 } from "../model/flags.ts";
 import { builderFlags, givenBuilderFlags, repeatableFlag } from "./build-flags.ts";
+import { FullDiskError, finishImport, importInto, warn } from "./deliver.ts";
 import { checkedTag } from "./names.ts";
-import { importAndPrint, spool, withProgress, withTransferProgress } from "./progress.ts";
-import { replacedSpaceWarning } from "./replaced-space.ts";
+import { spool, withProgress, withTransferProgress } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { describeSelection } from "./selection.ts";
+import { takeResult } from "./take-result.ts";
 import { type OpenNodes, openAllNodes } from "./targets.ts";
 
 const buildArg: Flag<readonly string[]> = {
@@ -121,8 +123,6 @@ interface Build {
   importOrSave(archive: string, files?: FileFinder): Promise<void>;
 }
 
-const warn = (message: string): void => void process.stderr.write(`Warning: ${message}.\n`);
-
 /** Resolves to the reason if the built-in builder does not support the build. */
 async function buildBuiltIn({
   values,
@@ -155,7 +155,7 @@ async function buildBuiltIn({
   const digests = values["no-cache"] ? undefined : new LayerDigests(layerDigestsDir());
   try {
     await build(digests).catch((error: unknown) => {
-      if (!digests?.wasUsed) throw error;
+      if (!digests?.wasUsed || error instanceof FullDiskError) throw error;
       // A node may lack a layer that was left out: it is new, or the image was removed.
       return build();
     });
@@ -192,24 +192,28 @@ async function givenDockerfile(file: string, scratch: string): Promise<string | 
 }
 
 /** Scans the build context. A project without a Dockerfile gets one, in `scratch`. */
-function openDirectory(
+async function openDirectory(
   dir: string,
   dockerfile: string | undefined,
   scratch: string,
   report: (choice: string) => void,
-): Pick<Build, "context" | "dockerfile"> & { noCommand?: string | undefined } {
+): Promise<Pick<Build, "context" | "dockerfile"> & { selection?: Selection; noCommand?: string }> {
   if (dockerfile !== undefined) return { context: new BuildContext(dir, dockerfile), dockerfile };
-  const project = isPackage(dir) ? openProject(dir) : undefined;
+  if (!which("git") && workTreeOf(dir))
+    warn("git is not installed, so the build also copies the files that Git ignores");
+  const project = isPackage(dir) ? await openProject(dir) : undefined;
   if (project) {
     report("a Bun project: the image runs 'bun run start' in /app");
     for (const warning of project.warnings) warn(warning);
     const generated = join(scratch, "Dockerfile");
     writeFileSync(generated, project.dockerfile);
-    return { context: project.context, dockerfile: generated };
+    return { ...project, dockerfile: generated };
   }
-  const context = BuildContext.withoutCredentials(dir);
+  const lines = ignoreLines(dir, undefined);
+  const selection = await selectFiles(dir, lines);
+  const context = new BuildContext(dir, undefined, lines, selection.leftOut);
   report("a root file system: the image has only the directory's files");
-  return { context, dockerfile, noCommand: whyNoCommand(context) };
+  return { context, dockerfile, selection, noCommand: whyNoCommand(context) };
 }
 
 /** Creates a file that belongs to the user, also under sudo, unless it exists. */
@@ -221,17 +225,6 @@ async function createForUser(file: string): Promise<void> {
   chownToSudoUser(created.fd);
 }
 
-async function importInto(
-  nodes: ClusterImages,
-  archive: string,
-  names: readonly string[],
-): Promise<void> {
-  await importAndPrint(nodes, archive, names);
-  // The build has succeeded, even if a layer is removed while it is measured.
-  const warning = replacedSpaceWarning(await nodes.replacedSize().catch(() => 0));
-  if (warning !== undefined) warn(warning);
-}
-
 /** Writes the image under all of its names. */
 async function save(
   archive: string,
@@ -241,7 +234,101 @@ async function save(
 ): Promise<void> {
   const renamed = await renamedArchive(archive, names, join(scratch, "renamed"));
   await createForUser(file);
-  await withProgress("writing", () => "", saveArchive(renamed, resolve(file)));
+  await withProgress("writing", () => "", saveArchive(renamed, resolve(file))).catch(
+    (error: unknown) => Promise.reject(explainFullDisk(error, dirname(resolve(file)))),
+  );
+}
+
+async function run(values: Values, directory: string | undefined): Promise<void> {
+  if (values.iidfile !== "") {
+    // After a failed build, a script must not deploy the previous image.
+    await createForUser(values.iidfile);
+    writeFileSync(values.iidfile, "");
+  }
+  if (directory === undefined) throw new UsageError("expected the directory to build");
+  if (values.tag.length === 0)
+    throw new UsageError("image build needs a name for the image: -t NAME");
+  if (!existsSync(directory) && /^-$|^[a-z]+:\/\/|^git@/.test(directory))
+    throw new UsageError(
+      `the context must be a directory: unpack or clone ${directory === "-" ? "it" : directory} first`,
+    );
+  const names = [
+    ...new Set(values.tag.map((name) => normalizeReference(checkedTag(name, "flag --tag")))),
+  ];
+  await using resources = new AsyncDisposableStack();
+  const scratch = resources.use(await scratchDirectory()).path;
+  const dir = resolve(directory);
+  const ownDockerfile = findDockerfile(dir, await givenDockerfile(values.file, scratch));
+  const { context, dockerfile, selection, noCommand } = await openDirectory(
+    dir,
+    ownDockerfile,
+    scratch,
+    (choice) => {
+      if (!values.quiet) process.stderr.write(`Without a Dockerfile, building ${choice}.\n`);
+    },
+  );
+  for (const path of ownDockerfile
+    ? copiedCredentials(context, readBuildFile(ownDockerfile))
+    : selection!.logins)
+    warn(
+      `the build copies ${quoted(path.slice(1))}, which may hold secrets. To leave it out, add it to .dockerignore`,
+    );
+  process.stderr.write(describeSelection(context, selection, values.quiet));
+  if (values.output === "" && names.every((name) => name.endsWith(":latest")))
+    warn(
+      "a pod pulls the tag latest from a registry, unless it sets imagePullPolicy. Use another, as in -t NAME:1",
+    );
+  let opening: Promise<OpenNodes> | undefined;
+  const nodes = () =>
+    (opening ??= openAllNodes(values, { writes: values.output === "" }).then((target) =>
+      resources.use(target),
+    ));
+  const importer = values.output === "" ? await nodes() : undefined;
+  const build: Build = {
+    values,
+    context,
+    dockerfile,
+    buildArgs: new Map(
+      values["build-arg"]
+        .map(nameAndValue)
+        .map(([name, value]) => [name, value ?? process.env[name]!]),
+    ),
+    sources: {
+      // An archive can be built without a cluster.
+      cluster: () => nodes().catch(() => undefined),
+      showPullProgress: (name, target, pull) =>
+        withTransferProgress(`pulling ${name}`, target, pull),
+      scratch,
+    },
+    importerKeepsLayers: importer?.owner?.cluster.runtime === "embedded",
+    async importOrSave(archive, files) {
+      if (importer)
+        await finishImport(importer, await importInto(importer, archive, names), values.quiet);
+      else await save(archive, names, values.output, scratch);
+      // The tag may already be another build's, so the ID comes from the archive.
+      const { id, config } = await inspectArchive(archive, mkdtempSync(join(scratch, "id-")));
+      if (values.iidfile !== "") writeFileSync(values.iidfile, id);
+      const reason = noCommand ?? whyNothingToRun(config.config ?? {}, files);
+      if (reason !== undefined) warn(`the image has nothing to run: ${reason}`);
+    },
+  };
+  const { builder } = values;
+  if (builder === "auto" || builder === "builtin") {
+    const unsupportedError = await buildBuiltIn(build);
+    if (unsupportedError === undefined) return;
+    // The lines of a generated Dockerfile mean nothing to the user.
+    if (ownDockerfile === undefined) throw unsupportedError.cause;
+    if (builder === "builtin") throw unsupportedError;
+  }
+  if (ownDockerfile === undefined)
+    throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
+  const result = await buildWith(builder, {
+    ...build,
+    dockerfile: readBuildFile(ownDockerfile),
+    flags: externalBuilderFlags(values),
+    resources,
+  });
+  await takeResult(result, { scratch, names, importer, importOrSave: build.importOrSave });
 }
 
 export default command({
@@ -253,7 +340,8 @@ If none is installed, kubun installs Buildah.
 Base images that the cluster has are not pulled.
 Without a Dockerfile, the image runs the start script of DIR/package.json on Bun.
 Without either, DIR becomes the image's root file system.
-Both leave out credentials, and what Git ignores except dependencies and build output.`,
+Both leave out .git, .env files and private keys, and what Git ignores
+except dependencies, build output and imported files.`,
   usage: "DIR -t NAME",
   examples: [
     [
@@ -271,98 +359,10 @@ Both leave out credentials, and what Git ignores except dependencies and build o
   ],
   maxArguments: 1,
   flags,
-  async run(values, [directory]) {
-    if (values.iidfile !== "") {
-      // After a failed build, a script must not deploy the previous image.
-      await createForUser(values.iidfile);
-      writeFileSync(values.iidfile, "");
-    }
-    if (directory === undefined) throw new UsageError("expected the directory to build");
-    if (values.tag.length === 0)
-      throw new UsageError("image build needs a name for the image: -t NAME");
-    if (!existsSync(directory) && /^-$|^[a-z]+:\/\/|^git@/.test(directory))
-      throw new UsageError(
-        `the context must be a directory: unpack or clone ${directory === "-" ? "it" : directory} first`,
-      );
-    const names = [
-      ...new Set(values.tag.map((name) => normalizeReference(checkedTag(name, "flag --tag")))),
-    ];
-    await using resources = new AsyncDisposableStack();
-    const scratch = resources.use(await scratchDirectory()).path;
-    const dir = resolve(directory);
-    const ownDockerfile = findDockerfile(dir, await givenDockerfile(values.file, scratch));
-    const { context, dockerfile, noCommand } = openDirectory(
-      dir,
-      ownDockerfile,
-      scratch,
-      (choice) => {
-        if (!values.quiet) process.stderr.write(`Without a Dockerfile, building ${choice}.\n`);
-      },
-    );
-    for (const path of ownDockerfile
-      ? copiedCredentials(context, readBuildFile(ownDockerfile))
-      : [])
-      warn(
-        `the build copies ${JSON.stringify(path)}, which may hold secrets. To leave it out, add it to .dockerignore`,
-      );
-    process.stderr.write(describeSelection(context, values.quiet));
-    if (values.output === "" && names.every((name) => name.endsWith(":latest")))
-      warn(
-        "a pod pulls the tag latest from a registry, unless it sets imagePullPolicy. Use another, as in -t NAME:1",
-      );
-    let opening: Promise<OpenNodes> | undefined;
-    const nodes = () =>
-      (opening ??= openAllNodes(values, { writes: values.output === "" }).then((target) =>
-        resources.use(target),
-      ));
-    const importer = values.output === "" ? await nodes() : undefined;
-    const build: Build = {
-      values,
-      context,
-      dockerfile,
-      buildArgs: new Map(
-        values["build-arg"]
-          .map(nameAndValue)
-          .map(([name, value]) => [name, value ?? process.env[name]!]),
-      ),
-      sources: {
-        // An archive can be built without a cluster.
-        cluster: () => nodes().catch(() => undefined),
-        showPullProgress: (name, target, pull) =>
-          withTransferProgress(`pulling ${name}`, target, pull),
-        scratch,
-      },
-      importerKeepsLayers: importer?.owner?.cluster.runtime === "embedded",
-      async importOrSave(archive, files) {
-        if (values.output === "") await importInto(await nodes(), archive, names);
-        else await save(archive, names, values.output, scratch);
-        // The tag may already be another build's, so the ID comes from the archive.
-        const { id, config } = await inspectArchive(archive, mkdtempSync(join(scratch, "id-")));
-        if (values.iidfile !== "") writeFileSync(values.iidfile, id);
-        const reason = noCommand ?? whyNothingToRun(config.config ?? {}, files);
-        if (reason !== undefined) warn(`the image has nothing to run: ${reason}`);
-      },
-    };
-    const { builder } = values;
-    if (builder === "auto" || builder === "builtin") {
-      const unsupportedError = await buildBuiltIn(build);
-      if (unsupportedError === undefined) return;
-      // The lines of a generated Dockerfile mean nothing to the user.
-      if (ownDockerfile === undefined) throw unsupportedError.cause;
-      if (builder === "builtin") throw unsupportedError;
-    }
-    if (ownDockerfile === undefined)
-      throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
-    const archive = await buildWith(builder, {
-      ...build,
-      dockerfile: readBuildFile(ownDockerfile),
-      flags: externalBuilderFlags(values),
-      scratch,
-    });
-    // The files are only for a warning. The import reports a damaged archive.
-    const files = await filesOfArchive(archive, mkdtempSync(join(scratch, "files-"))).catch(
-      () => undefined,
-    );
-    await build.importOrSave(archive, files);
-  },
+  run: (values, [directory]) =>
+    run(values, directory).catch((error: unknown) => {
+      // The other disks have been named, and those errors are of other classes.
+      const isNamed = error instanceof FullDiskError || error instanceof UsageError;
+      throw isNamed ? error : explainFullDisk(error, tmpdir(), "set TMPDIR to another directory");
+    }),
 });

@@ -153,7 +153,11 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
   test("builds on kubun.dev/bun into the running runtime, lists, and removes", async () => {
     const data = dataDir(join(dir, "data"), host, "embedded");
     const built = await kubun("build", app, "-t", "app:1", "--data-dir", data);
-    expect([built.stdout, built.stderr, built.code]).toEqual(["docker.io/library/app:1\n", "", 0]);
+    expect([built.stdout, built.stderr, built.code]).toEqual([
+      "docker.io/library/app:1\n",
+      `Imported into the cluster in ${data}.\n`,
+      0,
+    ]);
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "", {
       image: { image: "app:1" },
@@ -269,7 +273,7 @@ echo text | kubun image import - || kubun image import /dev/stdin </dev/null`);
       "docker.io/library/saved:1\ndocker.io/library/saved:2\ndocker.io/library/piped:1\n",
     );
     expect(stderr).toMatch(
-      /^kubun: standard input can't be imported: .*\nkubun: standard input is empty\n$/,
+      /^(Imported into .*\n){2}kubun: standard input can't be imported: .*\nkubun: standard input is empty\n$/,
     );
     expect(await printedBy("piped:1")).toBe("built me");
   });
@@ -392,6 +396,27 @@ setpriv --reuid=65534 --regid=65534 --clear-groups env -i "PATH=$PATH" "HOME=$PW
     },
   );
 
+  test("a Bun project is written to an archive without a cluster", async () => {
+    const { code, stderr } = await script("kubun image build app -t alone:1 -o alone.tar", {
+      KUBUN_CLUSTER: join(dir, "absent"),
+    });
+    expect([code, stderr]).toEqual([0, ""]);
+    await script("kubun image import alone.tar");
+    expect(await printedBy("alone:1")).toBe("built me");
+  });
+
+  test("an image that does not fit names the cluster's disk, and not that of the archive", async () => {
+    const small = join(dir, "small");
+    dataDir(join(dir, "template"), host, "embedded", "/run/kubun/none.sock");
+    const build = `mount -t tmpfs -o size=4m tmpfs small; cp template/* small
+      "$0" image build large -t large:1 --data-dir small`;
+    const { stderr } =
+      await script(`mkdir small large; head -c 8M /dev/zero | tr '\\0' a >large/file
+unshare --mount sh -ec '${build}' "${executable}"`);
+    expect(stderr).toMatch(`the file system of ${small} is full (`);
+    expect(stderr).toMatch(/image prune --all --layer-cache/);
+  });
+
   test("under sudo, Docker builds and saves as the calling user, with the cluster's base images", async () => {
     mkdirSync(join(dir, "bin"));
     const calls = join(dir, "calls");
@@ -421,10 +446,10 @@ ${sudo("image load absent --from docker")}`);
     expect(stdout, stderr).toBe("docker.io/library/docker:1\ndocker.io/library/loaded:latest\n");
     expect(stderr).toContain("cannot load absent");
     const made = readFileSync(calls, "utf8").trim().split("\n");
-    expect(made[2]).toMatch(
+    expect(made[3]).toMatch(
       /^65534 buildx build --load .* --build-context=localhost\/kubun-base:\w+=oci-layout:.*:latest@sha256:\w{64} --label=a=b,c .*app$/,
     );
-    expect(made.slice(5)).toEqual([
+    expect(made.slice(-4)).toEqual([
       "65534 image inspect loaded",
       "65534 save loaded:latest",
       "65534 image inspect absent",
@@ -499,7 +524,7 @@ esac`;
       const containerd = new Containerd(options);
       try {
         await containerd.start();
-        const built = await kubun("build", app, "-t", "app:1", "--data-dir", data);
+        const built = await kubun("build", app, "-q", "-t", "app:1", "--data-dir", data);
         expect([built.stdout, built.stderr]).toEqual(["docker.io/library/app:1\n", ""]);
         other.connect();
         const pullBun = builtinPulls(`unix://${options.socket}`);

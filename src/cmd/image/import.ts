@@ -4,17 +4,18 @@ import { join, resolve } from "node:path";
 import { isatty } from "node:tty";
 import { standardInput } from "../../platform/runtime/stdin.ts";
 import { command, text, UsageError } from "../model/flags.ts";
-import { type ImportDestination, importAndPrint, spool } from "./progress.ts";
+import { finishImport, type ImportDestination, importInto, type Nodes } from "./deliver.ts";
+import { spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { nodeFlags, openAllNodes } from "./targets.ts";
 
 const stdinNames = ["-", "/dev/stdin"];
 
 /** @param names if not empty, these replace the image names in the archive */
-export async function importArchive(
+export async function importArchive<Target extends Nodes>(
   archive: string,
   names: readonly string[],
-  { open, onImported }: ImportDestination,
+  { open, onImported }: ImportDestination<Target>,
 ): Promise<void> {
   const isStdin = stdinNames.includes(archive);
   if (isStdin && isatty(0))
@@ -24,14 +25,15 @@ export async function importArchive(
   if (!isStdin && !found) throw new UsageError(`${file}: no such file`);
   await using target = await open();
   if (found?.isFile() || found?.isDirectory())
-    return await importAndPrint(target, file, names, onImported);
+    return await onImported(target, await importInto(target, file, names));
   using scratch = await scratchDirectory();
   const [copy, source] = [join(scratch.path, "archive"), isStdin ? "standard input" : file];
   if ((await spool("reading", isStdin ? standardInput() : createReadStream(file), copy)) === 0)
     throw new Error(`${source} is empty`);
-  await importAndPrint(target, copy, names, onImported).catch((error: Error) => {
+  const imported = await importInto(target, copy, names).catch((error: Error) => {
     throw new Error(error.message.replace(copy, source), { cause: error });
   });
+  await onImported(target, imported);
 }
 
 export default command({
@@ -56,6 +58,7 @@ It may be compressed with gzip or zstd.`,
       throw new UsageError("expected the archive to import, or - for standard input");
     await importArchive(archive, values.tag === "" ? [] : [values.tag], {
       open: () => openAllNodes(values),
+      onImported: finishImport,
     });
   },
 });

@@ -11,8 +11,9 @@ import {
 } from "../../cluster/images/builders/engines.ts";
 import { digestHex } from "../../runtime/images/oci.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
+import { finishImport, type ImportDestination, importInto, type Nodes } from "./deliver.ts";
 import { checkedName } from "./names.ts";
-import { type ImportDestination, importAndPrint, printName, spool } from "./progress.ts";
+import { spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { nodeFlags, openAllNodes } from "./targets.ts";
 
@@ -31,10 +32,10 @@ function namesFor(requestedName: string, { id, tags, program }: EngineImage): st
   );
 }
 
-export async function loadImages(
+export async function loadImages<Target extends Nodes>(
   names: readonly string[],
   sourceEngines: readonly Engine[],
-  { open, onImported = printName }: ImportDestination,
+  { open, onImported }: ImportDestination<Target>,
 ): Promise<void> {
   if (names.length === 0) throw new UsageError("expected the names of the images to load");
   for (const name of names.filter((name) => !IMAGE_ID.test(name))) checkedName(name, "NAME");
@@ -56,7 +57,7 @@ export async function loadImages(
     }
     const tags = namesFor(name, image);
     if ((await Promise.all(tags.map((tag) => target.hasImage(tag, image.id)))).every(Boolean)) {
-      for (const tag of tags) onImported(normalizeReference(tag));
+      await onImported(target, tags.map(normalizeReference));
       continue;
     }
     await spool(
@@ -64,7 +65,7 @@ export async function loadImages(
       image.program.stream("save", tags[0]!),
       archive,
     );
-    await importAndPrint(target, archive, tags, onImported);
+    await onImported(target, await importInto(target, archive, tags));
   }
 }
 
@@ -91,5 +92,6 @@ export default command({
   run: (values, names) =>
     loadImages(names, values.from === "auto" ? engines : [values.from], {
       open: () => openAllNodes(values),
+      onImported: finishImport,
     }),
 });

@@ -1,7 +1,6 @@
 // The progress line of a pull or an import on a terminal.
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import type { ClusterImages } from "../../cluster/images/nodes.ts";
 import { formatMebibytes } from "../../platform/byte-size.ts";
 import { singleLine, unescapedOutput } from "../../platform/output.ts";
 import type { Transfer } from "../../runtime/images/transfers.ts";
@@ -74,24 +73,4 @@ export async function spool(
   const output = createWriteStream(file, { mode: 0o600 });
   await withProgress(what, () => formatMebibytes(output.bytesWritten, 1), pipeline(source, output));
   return output.bytesWritten;
-}
-
-/** Where images are imported to. The nodes are opened only once the arguments have been checked. */
-export interface ImportDestination {
-  open(): Promise<ClusterImages>;
-  /** Reports an image, instead of printing its name. */
-  onImported?: (name: string) => void;
-}
-
-export const printName = (name: string): void => void process.stdout.write(`${name}\n`);
-
-/** Imports an archive and prints the names of its images. */
-export async function importAndPrint(
-  nodes: ImageTarget,
-  file: string,
-  names: readonly string[],
-  print = printName,
-): Promise<void> {
-  const imported = await withTransferProgress("importing", nodes, nodes.import(file, names));
-  for (const name of new Set(imported)) print(name);
 }

@@ -1,19 +1,17 @@
 import { expect, test } from "bun:test";
-import type { BuildContext } from "../../runtime/build/context.ts";
 import { describeSelection } from "./selection.ts";
 
-const context = {
-  credentialPaths: [".env"],
-  sensitivePaths: [] as string[],
-  gitIgnoredPaths: Array.from({ length: 300 }, (_, i) => `${i}.log`),
-  copiedIgnoredPaths: ["dist", "web/node_modules"],
-} as BuildContext;
+const context = { sensitivePaths: [] };
 
-test("a build names the ignored output that it copies, and counts many files that it leaves out", () => {
-  const lines = describeSelection(context, false).trimEnd().split("\n");
-  expect(lines).toHaveLength(13);
+test("a build names the secrets and the ignored files that it leaves out, and counts many", () => {
+  const ignored = Array.from({ length: 300 }, (_, i) => `/locales/${i}.json`);
+  const lines = describeSelection(context, { secrets: ["/.env"], ignored }, true).split("\n");
   expect(lines[0]).toStartWith('Leaving out ".env"');
-  expect(lines[11]).toStartWith("Leaving out 290 more");
-  expect(lines[12]).toStartWith('Copying "dist" as build output');
-  expect(describeSelection(context, true)).toBe(`${lines.slice(0, -1).join("\n")}\n`);
+  expect(lines[1]).toEndWith("add !locales/0.json to .dockerignore.");
+  expect(lines.slice(11)).toEqual(["Leaving out 290 more for that reason.", ""]);
+});
+
+test("what tools leave in an ordinary project gets no note", () => {
+  const ignored = ["/.DS_Store", "/web/.turbo", "/coverage", "/npm-debug.log", "/a.tsbuildinfo"];
+  expect(describeSelection(context, { ignored })).toBe("");
 });

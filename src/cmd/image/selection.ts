@@ -1,37 +1,37 @@
-// Tells the user which files a build leaves out or copies of its own accord.
+// Tells the user what a build leaves out of its own accord, if the program could miss it.
 import type { BuildContext } from "../../runtime/build/context.ts";
+import type { Selection } from "../../runtime/build/selection.ts";
+import { bytesOf } from "../../runtime/images/bytes.ts";
 
 const MAX_NAMED = 10;
+/** What editors, tools and earlier runs leave in any project. */
+const LITTER =
+  /\/(\.[^/]*|coverage|logs?|tmp|__pycache__|package-lock\.json)$|(\.(log|lockb?|tsbuildinfo|d\.ts|pyc)|~)$/;
 
-function lines(paths: readonly string[], one: (path: string) => string, rest: string): string[] {
-  const more = paths.length - MAX_NAMED;
-  const summary = more > 0 ? [rest.replace("N", String(more))] : [];
-  return [...paths.slice(0, MAX_NAMED).map(one), ...summary];
+function leavingOut(paths: readonly string[], why: string): string[] {
+  const named = paths.slice(0, MAX_NAMED).map((bytes) => {
+    const path = bytesOf(bytes.slice(1)).toString();
+    return `Leaving out ${JSON.stringify(path)}, which ${why}. To copy it, add !${path} to .dockerignore.`;
+  });
+  const more = paths.length - named.length;
+  return more > 0 ? [...named, `Leaving out ${more} more for that reason.`] : named;
 }
 
-export function describeSelection(context: BuildContext, isQuiet: boolean): string {
-  const leavingOut = (why: string) => (path: string) =>
-    `Leaving out ${JSON.stringify(path)}, which ${why}. To copy it, add !${path} to .dockerignore.`;
-  // Also with --quiet, because the application may need one.
-  const missing = [
-    ...context.credentialPaths.map(leavingOut("may hold credentials")),
-    ...lines(
-      context.gitIgnoredPaths,
-      leavingOut("Git ignores"),
-      "Leaving out N more that Git ignores. 'git status --ignored' lists them.",
+export function describeSelection(
+  { sensitivePaths }: Pick<BuildContext, "sensitivePaths">,
+  { secrets = [], ignored = [] }: Partial<Selection> = {},
+  isQuiet = false,
+): string {
+  const lines = [
+    // Also with --quiet, because the application may need one.
+    ...leavingOut(secrets, "may hold credentials"),
+    ...leavingOut(
+      ignored.filter((path) => !LITTER.test(path)),
+      "Git ignores",
     ),
-  ];
-  const notes = [
-    ...context.sensitivePaths.map(
+    ...(isQuiet ? [] : sensitivePaths).map(
       (path) => `Leaving out ${JSON.stringify(path)}, which has a cluster's keys.`,
     ),
-    ...lines(
-      // The manual promises these, and a workspace has many.
-      context.copiedIgnoredPaths.filter((path) => !/(^|\/)node_modules$/.test(path)),
-      (path) =>
-        `Copying ${JSON.stringify(path)} as build output, although Git ignores it or files in it. To leave it out, add it to .dockerignore.`,
-      "Copying N more as build output.",
-    ),
   ];
-  return [...missing, ...(isQuiet ? [] : notes)].map((line) => `${line}\n`).join("");
+  return lines.map((line) => `${line}\n`).join("");
 }

@@ -98,11 +98,7 @@ class Build {
       config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } },
       layers: options.importerKeepsLayers ? undefined : [],
     };
-    this.#context =
-      options.context ??
-      (dockerfile === undefined
-        ? BuildContext.withoutCredentials(options.dir)
-        : new BuildContext(options.dir, dockerfile));
+    this.#context = options.context ?? new BuildContext(options.dir, dockerfile);
     this.#buildArgs = options.buildArgs ?? new Map();
     this.#variables = predefinedArguments(this.#buildArgs);
   }

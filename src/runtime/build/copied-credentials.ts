@@ -1,14 +1,26 @@
 // Finds the credentials that a Dockerfile would copy.
-import { bytesOf } from "../images/bytes.ts";
-import type { BuildContext } from "./context.ts";
+import { lstatSync } from "node:fs";
+import { bytesOf, toByteString } from "../images/bytes.ts";
+import { type BuildContext, ifReadable } from "./context.ts";
 import { sourcesOf } from "./copy.ts";
-import { isCredentialDirectory, isInDependency } from "./credentials.ts";
+import { isSecret, LOGIN } from "./credentials.ts";
 import { type Instruction, parseDockerfile, WHITESPACE } from "./dockerfile.ts";
 import { IgnoreMatcher } from "./patterns.ts";
 
-const isInCredentialDirectory = (path: string): boolean =>
-  path !== "" &&
-  (isCredentialDirectory(path) || isInCredentialDirectory(path.slice(0, path.lastIndexOf("/"))));
+/**
+ * The topmost credentials at or below a path, except in packages, which are published.
+ * @param excluded the rules of COPY --exclude
+ */
+function credentialsAt(context: BuildContext, path: string, excluded: IgnoreMatcher): string[] {
+  if (excluded.ignoresAll || `${path}/`.includes("/node_modules/")) return [];
+  const root = toByteString(context.dir);
+  const stats = lstatSync(bytesOf(root + path));
+  if (!excluded.isIgnored && (LOGIN.test(path) || isSecret(root, path, stats))) return [path];
+  return (stats.isDirectory() ? context.names(path) : []).flatMap((name) => {
+    const rules = excluded.child(bytesOf(name).toString());
+    return ifReadable(() => credentialsAt(context, `${path}/${name}`, rules)) ?? [];
+  });
+}
 
 function sourcePaths(context: BuildContext, pattern: string): string[] {
   try {
@@ -25,19 +37,16 @@ function copiedBy(context: BuildContext, { name, flags, json, rawArgs }: Instruc
   const patterns = (json?.map(String) ?? rawArgs.split(WHITESPACE)).slice(0, -1);
   return patterns
     .flatMap((pattern) => sourcePaths(context, pattern))
-    .flatMap((path) =>
-      !isInDependency(path) && isInCredentialDirectory(path)
-        ? [path]
-        : [...context.credentialsAt(path, IgnoreMatcher.of(excluded))],
+    .flatMap(
+      (path) => ifReadable(() => credentialsAt(context, path, IgnoreMatcher.of(excluded))) ?? [],
     );
 }
 
 /**
- * Returns paths relative to the context.
+ * Returns paths of the context.
  * @param dockerfile its text
  */
 export function copiedCredentials(context: BuildContext, dockerfile: string): string[] {
   const { instructions } = parseDockerfile(dockerfile);
-  const paths = new Set(instructions.flatMap((instruction) => copiedBy(context, instruction)));
-  return Array.from(paths, (path) => bytesOf(path.slice(1)).toString());
+  return [...new Set(instructions.flatMap((instruction) => copiedBy(context, instruction)))];
 }

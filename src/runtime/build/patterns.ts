@@ -110,19 +110,33 @@ export class IgnoreMatcher {
     return new IgnoreMatcher(this.#rules, this.#path === "" ? name : `${this.#path}/${name}`, this);
   }
 
-  /** Whether this path and everything below it are certain to be ignored. */
-  get ignoresAll(): boolean {
-    const later = this.#rules.slice(this.#applied.lastIndexOf(true) + 1);
-    return (
-      this.isIgnored &&
-      !later.some(
+  /** Whether the last rule that matches this path or a parent is an exception. */
+  get isIncluded(): boolean {
+    return this.#rules[this.#lastMatch]?.isException === true;
+  }
+
+  /** Whether an exception that comes after the rules which have applied may match a path below. */
+  get mayIncludeBelow(): boolean {
+    return this.#rules
+      .slice(this.#applied.lastIndexOf(true) + 1)
+      .some(
         ({ isException, literalPrefix }) =>
           isException &&
           (this.#path.startsWith(literalPrefix) || literalPrefix.startsWith(`${this.#path}/`)),
-      )
-    );
+      );
+  }
+
+  /** Whether this path and everything below it are certain to be ignored. */
+  get ignoresAll(): boolean {
+    return this.isIgnored && !this.mayIncludeBelow;
   }
 }
+
+/** The patterns of the "!" rules, with a leading slash. */
+export const exceptionsOf = (lines: readonly string[]): string[] =>
+  lines
+    .flatMap((line) => /^\s*!\s*(.*\S)/.exec(line)?.[1] ?? [])
+    .map((path) => posix.normalize(`/${path}`).replace(/\/$/, ""));
 
 /** The text of a Dockerfile or a .dockerignore. @throws Error that names the file */
 export function readBuildFile(file: string): string {

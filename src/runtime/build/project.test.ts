@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { runSync } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { readArchive } from "../images/archive.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
@@ -42,46 +43,51 @@ afterEach(() => {
   rmSync(scratch, { recursive: true });
 });
 
-test("a project has its dependencies despite .dockerignore, and neither .git nor .npmrc", () => {
-  for (const path of ["node_modules/.store/a/index.js", ".git/HEAD", ".npmrc", "notes"])
-    write(path);
-  symlinkSync(".store/a", join(dir, "node_modules/a"));
-  write(".dockerignore", "**/node_modules/\r\nnotes\r\n");
-  expect(openProject(dir)!.context.names("")).toEqual([
-    ".dockerignore",
-    "node_modules",
-    "package.json",
-  ]);
-});
+test.skipIf(lacks("git"))(
+  "a project has its dependencies despite .dockerignore, and not .git",
+  async () => {
+    for (const path of ["node_modules/.store/a/index.js", "notes"]) write(path);
+    runSync(["git", "init", "--quiet", dir]);
+    symlinkSync(".store/a", join(dir, "node_modules/a"));
+    write(".dockerignore", "**/node_modules/\r\nnotes\r\n");
+    expect((await openProject(dir))!.context.names("")).toEqual([
+      ".dockerignore",
+      "node_modules",
+      "package.json",
+    ]);
+  },
+);
 
-test("a dependency that the image would lack is refused", () => {
-  expect(() => openProject(dir)).toThrow("the dependency a is not installed: run 'bun install'");
+test("a dependency that the image would lack is refused", async () => {
+  await expect(openProject(dir)).rejects.toThrow(
+    "the dependency a is not installed: run 'bun install'",
+  );
   write("../a/index.js");
   mkdirSync(join(dir, "node_modules"));
   symlinkSync("../../a", join(dir, "node_modules/a"));
-  expect(() => openProject(dir)).toThrow("a link that leaves the directory");
+  await expect(openProject(dir)).rejects.toThrow("a link that leaves the directory");
 });
 
-test.each(["**/dist", "*"])("the line %s leaves the dependencies whole", (line) => {
+test.each(["**/dist", "*"])("the line %s leaves the dependencies whole", async (line) => {
   for (const path of ["node_modules/a/dist/index.js", "node_modules/a/.env", "dist/index.js"])
     write(path);
   write(".dockerignore", `${line}\n**/.env`);
-  const { context } = openProject(dir)!;
+  const { context } = (await openProject(dir))!;
   expect(context.names("/node_modules/a")).toEqual(["dist"]);
   expect(context.names("")).not.toContain("dist");
 });
 
-test("the dependencies of a workspace's members must be installed too", () => {
+test("the dependencies of a workspace's members must be installed too", async () => {
   write("package.json", '{"scripts": {"start": "bun ."}, "workspaces": ["apps/*", "!apps/old"]}');
   write("apps/old/package.json", '{"dependencies": {"c": "1"}}');
   write("apps/web/package.json", '{"dependencies": {"a": "1", "b": "1"}}');
   write("node_modules/a/index.js");
-  expect(() => openProject(dir)).toThrow("the dependency b is not installed");
+  await expect(openProject(dir)).rejects.toThrow("the dependency b is not installed");
   write("apps/web/node_modules/b/index.js");
-  expect(openProject(dir)!.warnings).toEqual([]);
+  expect((await openProject(dir))!.warnings).toEqual([]);
 });
 
-test("a missing tool, an ignored file and a link that leaves the project get warnings", () => {
+test("a missing tool, an ignored file and a link that leaves the project get warnings", async () => {
   write(
     "package.json",
     '{"scripts": {"start": "tsx ./a.ts dist/b.js"}, "devDependencies": {"tsx": "1"}}',
@@ -89,15 +95,15 @@ test("a missing tool, an ignored file and a link that leaves the project get war
   for (const path of ["a.ts", "dist/b.js", "../shared.env"]) write(path);
   write(".dockerignore", "dist");
   symlinkSync("../shared.env", join(dir, "settings"));
-  expect(openProject(dir)!.warnings).toEqual(
+  expect((await openProject(dir))!.warnings).toEqual(
     ["uses tsx", "names dist/b.js", "link settings"].map((text) => expect.stringContaining(text)),
   );
 });
 
-test("a link to a sibling directory of its own name gets a warning", () => {
+test("a link to a sibling directory of its own name gets a warning", async () => {
   for (const path of ["node_modules/a/index.js", "../shared/index.js"]) write(path);
   symlinkSync("../shared", join(dir, "shared"));
-  expect(openProject(dir)!.warnings).toEqual([expect.stringContaining("the link shared")]);
+  expect((await openProject(dir))!.warnings).toEqual([expect.stringContaining("the link shared")]);
 });
 
 test.each([
@@ -107,13 +113,13 @@ test.each([
   ["^5.9.0", "5.10.0", 0],
   ["5", "5.2.0", 0],
   [">=4", "5.0.0", 0],
-])("a dependency %s that is installed as %s gets %d warnings", (range, version, count) => {
+])("a dependency %s that is installed as %s gets %d warnings", async (range, version, count) => {
   write(
     "package.json",
     JSON.stringify({ scripts: { start: "bun ." }, dependencies: { a: range } }),
   );
   write("node_modules/a/package.json", JSON.stringify({ version }));
-  expect(openProject(dir)!.warnings).toHaveLength(count);
+  expect((await openProject(dir))!.warnings).toHaveLength(count);
 });
 
 test("sources that get no command are told the remedy", () => {
@@ -138,7 +144,7 @@ test.each([
   expect(whyNoCommand(new BuildContext(dir))).toEndWith(`"start": "${start}"`);
 });
 
-test("package.json may have comments and trailing commas, as in Bun", () => {
+test("package.json may have comments and trailing commas, as in Bun", async () => {
   write(
     "package.json",
     `// A "project"
@@ -146,7 +152,7 @@ test("package.json may have comments and trailing commas, as in Bun", () => {
     } */ "scripts": {"a": "\\",}", "start": "bun a/b.ts", // */
     },}`,
   );
-  expect(openProject(dir)!.warnings).toEqual([expect.stringContaining("names a/b.ts")]);
+  expect((await openProject(dir))!.warnings).toEqual([expect.stringContaining("names a/b.ts")]);
 });
 
 test.each([
@@ -157,17 +163,19 @@ test.each([
   [{ start: "vite preview" }, "vite.config.ts", undefined],
   [{ start: "vite build && vite preview" }, "", undefined],
   [{ start: "vite preview", prestart: "bun run build" }, "", undefined],
-])("the scripts %j with the file %p get the warning %p", (scripts, file, warning) => {
+])("the scripts %j with the file %p get the warning %p", async (scripts, file, warning) => {
   write("package.json", JSON.stringify({ scripts }));
   if (file) write(file, "outDir");
-  expect(openProject(dir)!.warnings).toEqual(warning ? [expect.stringContaining(warning)] : []);
+  expect((await openProject(dir))!.warnings).toEqual(
+    warning ? [expect.stringContaining(warning)] : [],
+  );
 });
 
-test("a root file system, or a package without a start script, is no project", () => {
+test("a root file system, or a package without a start script, is no project", async () => {
   write("package.json", "{");
-  expect(() => openProject(dir)).toThrow("package.json is not valid JSON");
+  await expect(openProject(dir)).rejects.toThrow("package.json is not valid JSON");
   write("package.json", "{}");
-  expect([isPackage(dir), openProject(dir)]).toEqual([true, undefined]);
+  expect([isPackage(dir), await openProject(dir)]).toEqual([true, undefined]);
   write("bin/sh");
   expect(isPackage(dir)).toBe(false);
 });
@@ -182,14 +190,16 @@ test.each([
   for (const path of [".env", ".env.example", ".env.test", "api/.env.local", "node_modules/a/.env"])
     write(path);
   write(".dockerignore", ".env.test");
-  expect(copiedCredentials(new BuildContext(dir), dockerfile)).toEqual(expected);
+  expect(copiedCredentials(new BuildContext(dir), dockerfile)).toEqual(
+    expected.map((path) => `/${path}`),
+  );
 });
 
 test.skipIf(lacks(["ext4, XFS, btrfs or F2FS", hasReliableTimes(tmpdir())]))(
   "after an edit, the archive lacks the dependencies, and has the ID of a full build",
   async () => {
-    function build(cache = "digests"): Promise<{ id: string; hasDependencies: boolean }> {
-      const { context, dockerfile } = openProject(dir)!;
+    async function build(cache = "digests"): Promise<{ id: string; hasDependencies: boolean }> {
+      const { context, dockerfile } = (await openProject(dir))!;
       const file = join(scratch, "Dockerfile");
       writeFileSync(file, dockerfile);
       const digests = new LayerDigests(join(scratch, cache));
@@ -213,8 +223,8 @@ test.skipIf(lacks(["ext4, XFS, btrfs or F2FS", hasReliableTimes(tmpdir())]))(
 );
 
 /** Builds the project, and returns the paths of each layer's files by the layer's digest. */
-function buildLayers(): Promise<Map<string, string[]>> {
-  const { context, dockerfile } = openProject(dir)!;
+async function buildLayers(): Promise<Map<string, string[]>> {
+  const { context, dockerfile } = (await openProject(dir))!;
   const file = join(scratch, "Dockerfile");
   writeFileSync(file, dockerfile);
   const base = async () => ({ config: configOf([]) });

@@ -1,12 +1,13 @@
 // Builds a directory that has a package.json with a start script, and no Dockerfile.
 
-import { existsSync, globSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, globSync, realpathSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import semver from "semver";
 import { bytesOf, resolveSymlinks, toByteString } from "../images/bytes.ts";
-import { BuildContext, type ProjectFiles } from "./context.ts";
+import { BuildContext } from "./context.ts";
 import { ignoreLines, readBuildFile } from "./patterns.ts";
 import { projectCopies, rootCopies } from "./project-copies.ts";
+import { type ProjectFiles, type Selection, selectFiles } from "./selection.ts";
 
 interface PackageJson {
   version?: unknown;
@@ -20,6 +21,7 @@ interface PackageJson {
 
 export interface Project {
   context: BuildContext;
+  selection: Selection;
   /** The text of the Dockerfile that builds it. */
   dockerfile: string;
   /** Why its start script may fail in the image. */
@@ -90,19 +92,19 @@ function checkInstalled(context: BuildContext, from: string): void {
   );
 }
 
-/** The directories of the workspace's members that the image has. */
-function membersOf(context: BuildContext, { workspaces = [] }: PackageJson): string[] {
+/** The directories of the workspace's members. */
+function membersOf(dir: string, { workspaces = [] }: PackageJson): string[] {
   const members = new Set<string>();
   for (const pattern of Array.isArray(workspaces) ? workspaces : (workspaces.packages ?? []))
-    for (const file of globSync(join(pattern.replace(/^!/, ""), "package.json"), {
-      cwd: context.dir,
-    })) {
+    for (const file of globSync(join(pattern.replace(/^!/, ""), "package.json"), { cwd: dir })) {
       if (pattern.startsWith("!")) members.delete(file);
-      else if (!file.includes("node_modules/") && context.find(toByteString(`/${file}`)))
-        members.add(file);
+      else if (!file.includes("node_modules/")) members.add(file);
     }
   return Array.from(members, (file) => dirname(`/${file}`));
 }
+
+const hasPackage = (context: BuildContext, directory: string): boolean =>
+  context.find(toByteString(join(directory, "package.json"))) !== undefined;
 
 /** These are not errors, because a script can create a file before it uses it. */
 function* startWarnings(context: BuildContext, manifest: PackageJson): Generator<string> {
@@ -178,27 +180,46 @@ export function whyNoCommand(context: BuildContext): string | undefined {
     return `kubun has no image for the tasks of ${deno}, so this one has no Deno and no command. Add a Dockerfile with FROM denoland/deno, or a package.json with a start script for Bun`;
   if (!isPackage(dir)) return undefined;
   const manifest = readPackageJson(join(dir, "package.json")) ?? {};
-  const member = membersOf(context, manifest)
+  const member = membersOf(dir, manifest)
+    .filter((path) => hasPackage(context, path))
     .sort()
     .find((path) => readPackageJson(join(dir, path, "package.json"))?.scripts?.start);
   const script = member ? `bun run --cwd ${member.slice(1)} start` : scriptFromDev(manifest);
   return `package.json has no start script, so the image has only these files, and no Bun. To run them, add one such as "start": ${JSON.stringify(script)}`;
 }
 
-function filesOf({ scripts, main, dependencies, devDependencies }: PackageJson): ProjectFiles {
-  return {
-    entryPoints: `${scripts?.start} ${main}`.match(/[\w./-]+\.[cm]?[jt]sx?\b/g) ?? [],
-    localPackages: Object.entries({ ...dependencies, ...devDependencies }).flatMap(
-      ([name, source]) => (/^(file:|link:|\.{0,2}\/)/.test(String(source)) ? name : []),
-    ),
-  };
+/** @param packages the directories of the root and of the workspace's members */
+function filesOf(dir: string, packages: readonly string[]): ProjectFiles {
+  const entryPoints: string[] = [];
+  const localPackages = new Map<string, string>();
+  for (const from of packages) {
+    const { scripts, main, dependencies, devDependencies } =
+      readPackageJson(join(dir, from, "package.json")) ?? {};
+    for (const [file] of `${scripts?.start} ${main}`.matchAll(/[\w./-]+\.[cm]?[jt]sx?\b/g))
+      entryPoints.push(toByteString(join(from, file)));
+    for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies })) {
+      const [, path] = /^(?:file:|link:|(?=\.{0,2}\/))(.*)/.exec(String(version)) ?? [];
+      const installed = [from, "/"]
+        .map((at) => join(dir, at, "node_modules", name))
+        .find(existsSync);
+      const copy = installed && realpathSync(installed);
+      if (!path || !copy?.startsWith(`${dir}/`) || !copy.includes("/node_modules/")) continue;
+      const source = resolve(dir + from, path);
+      const isDirectory = existsSync(join(source, "package.json"));
+      localPackages.set(
+        toByteString(copy.slice(dir.length)),
+        isDirectory ? realpathSync(source) : copy,
+      );
+    }
+  }
+  return { entryPoints, localPackages };
 }
 
 /**
  * Returns undefined if the package has no start script.
- * @throws Error if package.json is invalid, or the image would lack a dependency
+ * @throws Error if package.json is invalid, Git fails, or the image would lack a dependency
  */
-export function openProject(dir: string): Project | undefined {
+export async function openProject(dir: string): Promise<Project | undefined> {
   const manifest = readPackageJson(join(dir, "package.json"));
   if (!manifest?.scripts?.start) return undefined;
   const ignored = ignoreLines(dir, undefined).filter((line) => !IGNORES_DEPENDENCIES.test(line));
@@ -207,8 +228,11 @@ export function openProject(dir: string): Project | undefined {
     "!node_modules/**",
     ...ignored.filter((line) => APPLIES_TO_DEPENDENCIES.test(line)),
   ];
-  const context = BuildContext.withoutCredentials(dir, lines, filesOf(manifest));
-  for (const from of ["/", ...membersOf(context, manifest)]) checkInstalled(context, from);
+  const packages = ["/", ...membersOf(dir, manifest)];
+  const selection = await selectFiles(dir, ignored, filesOf(realpathSync(dir), packages));
+  const context = new BuildContext(dir, undefined, lines, selection.leftOut);
+  for (const from of packages)
+    if (from === "/" || hasPackage(context, from)) checkInstalled(context, from);
   const copies = [...projectCopies(context), ...rootCopies(context)];
   const instructions = [
     "FROM kubun.dev/bun",
@@ -222,5 +246,5 @@ export function openProject(dir: string): Project | undefined {
     ...versionWarnings(context, manifest),
     ...linkWarnings(context),
   ];
-  return { context, dockerfile: instructions.join("\n"), warnings };
+  return { context, selection, dockerfile: instructions.join("\n"), warnings };
 }

@@ -121,6 +121,11 @@ export async function remoteTarget(
       return {
         ...common,
         replacedSize: async () => totalSize((await common.list()).map(({ replaced }) => replaced)),
+        async layers() {
+          const { images } = await cri.listImages({});
+          const found = await Promise.all(images.flatMap((i) => (i.pinned ? [] : inspect(i.id))));
+          return found.flatMap((image) => image?.imageSpec.rootfs.diff_ids ?? []);
+        },
         async import(file, names) {
           // Resolve symlinks here: a node with a separate root directory would resolve an absolute
           // symlink inside that root.
@@ -175,7 +180,12 @@ export async function remoteTarget(
       return await exclusiveSize(socket, await layersOf(nameless), await layersOf(named));
     };
     if (runtimeName === "containerd")
-      return { ...common, ...containerdImages(socket), replacedSize };
+      return {
+        ...common,
+        ...containerdImages(socket),
+        replacedSize,
+        layers: async () => undefined,
+      };
     throw new Error(
       `images can't be imported into ${runtimeName}: use the tools that come with it`,
     );
@@ -216,6 +226,7 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
   }
   return {
     import: async (file, names) => (await importArchive(store, file, names)).flatMap((i) => i.tags),
+    layers: async () => store.list().flatMap((image) => store.config(image).rootfs.diff_ids),
     replacedSize: async () => totalSize([...store.replacements().values()]),
     async list() {
       const replacements = store.replacements();

@@ -35,6 +35,8 @@ export interface NodeImages extends AsyncDisposable {
   import(file: string, names: readonly string[]): Promise<string[]>;
   list(): Promise<ListedImage[]>;
   find(name: string): Promise<FoundImage | undefined>;
+  /** The diff IDs of the layers that an archive may lack. Undefined if it must have them all. */
+  layers(): Promise<string[] | undefined>;
   /** Removes an image. Returns false if it does not exist. */
   remove(name: string): Promise<boolean>;
   /** The IDs of the images that can be removed and that no container, running or exited, uses. */

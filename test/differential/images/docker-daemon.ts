@@ -20,8 +20,15 @@ export interface DockerDaemon extends AsyncDisposable {
 /** containerd writes to /run and /opt wherever its own directories are. */
 const MOUNTS = 'mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs /opt; ip link set lo up; "$@"';
 
-/** @param dir a new directory, which the caller removes */
-export async function startDocker(name: EngineName, dir: string): Promise<DockerDaemon> {
+/**
+ * @param dir a new directory, which the caller removes
+ * @param hasOwnNetwork false to share the test's loopback, as Docker on the machine does
+ */
+export async function startDocker(
+  name: EngineName,
+  dir: string,
+  hasOwnNetwork = true,
+): Promise<DockerDaemon> {
   const files = engineDirectory(name);
   const [config, log, socket] = [
     join(dir, "daemon.json"),
@@ -41,7 +48,8 @@ export async function startDocker(name: EngineName, dir: string): Promise<Docker
     DOCKER_HOST: `unix://${socket}`,
     DOCKER_CONFIG: dir,
   };
-  const namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  const namespaces = ["--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  if (hasOwnNetwork) namespaces.push("--net");
   const dockerd = [
     "dockerd",
     `--config-file=${config}`,

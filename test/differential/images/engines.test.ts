@@ -28,7 +28,10 @@ for (const name of engineNames)
       space = stack.use(new Workspace());
       if (name === "podman") space.env.PATH += `:${engineDirectory(name)}/usr/bin`;
       else
-        Object.assign(space.env, stack.use(await startDocker(name, join(space.dir, "docker"))).env);
+        Object.assign(
+          space.env,
+          stack.use(await startDocker(name, join(space.dir, "docker"), name === "docker-20")).env,
+        );
       await space.must(`mkdir -p base/bin app/src/deep app/state/.kubun own
         cp "$(command -v busybox)" base/bin; for applet in sh cp grep; do ln -s busybox base/bin/$applet; done
         kubun image build base -t acme/base:1
@@ -91,6 +94,46 @@ for (const name of engineNames)
         `cannot load absent:\n  `,
       );
     });
+
+    // Docker 20 has a network of its own here, so it cannot push and exports the whole image.
+    test("after an edit, only the new layer is sent, also once the cluster has lost the others", async () => {
+      const sendsAll = name === "docker-20";
+      await space.must(`mkdir edited small; head -c 8M /dev/urandom >edited/large
+        printf '%s\\n' 'FROM acme/base:1' 'COPY large /' 'RUN cp /large /copy' 'COPY main /' >edited/Dockerfile`);
+      const rebuild = `kubun image build edited -t edited:1 --network host --builder ${program} --iidfile id`;
+      await space.must(`echo 1 >edited/main; ${rebuild}`);
+      const inSmallTmp = `mount -t tmpfs -o size=4m tmpfs small; export TMPDIR=$PWD/small; ${rebuild}`;
+      await space.must("echo 2 >edited/main");
+      const { code, stderr } = await space.sh(
+        'export -f kubun; unshare --mount bash -ec "$1"',
+        inSmallTmp,
+      );
+      expect(stderr).toContain(sendsAll ? "small is full" : "Imported into the cluster in");
+      expect(code === 0).toBe(!sendsAll);
+      await space.must(`kubun image rm --force edited:1; kubun image prune --force; ${rebuild}
+        echo 'FROM edited:1' | kubun image build edited -f - -t copy:1 -o app.tar`);
+      expect(filesBelow(await contentsOf(join(space.dir, "app.tar")), "/")).toEqual(
+        expect.arrayContaining(["copy", "large", "main"]),
+      );
+    });
+
+    if (name !== "podman")
+      test("builds with a client that, like a snap's, has a temporary directory of its own", async () => {
+        const client = `#!/bin/sh
+          exec unshare --mount sh -ec 'mount -t tmpfs tmpfs $TMPDIR; exec ${engineDirectory(name)}/usr/bin/docker "$@"' sh "$@"`;
+        await space.must("mkdir snap private");
+        writeFileSync(join(space.dir, "snap/docker"), client, { mode: 0o755 });
+        writeFileSync(
+          join(space.dir, "Dockerfile"),
+          "FROM acme/base:1\nCOPY --link . /app\nRUN cp -r /app /b",
+        );
+        await space.must(`kubun image prune --build-cache
+          TMPDIR=$PWD/private PATH=$PWD/snap:$PATH ${command} --builder docker`);
+        expect(filesBelow(await contentsOf(join(space.dir, "app.tar")), "/b/")).toEqual([
+          "src/deep/a.go",
+        ]);
+        expect(await space.must("ls")).not.toContain("kubun-docker");
+      });
 
     if (name !== "podman")
       test("is passed over for what it cannot build, and the error names every builder", async () => {

@@ -136,6 +136,19 @@ test("a rebuild has each edit, also after the node has lost the dependencies' la
   expect(await outputOf()).toBe("RAN again");
 });
 
+test("earlier builds do not pile up, unless a workload names them or the user chose their tags", async () => {
+  const small = mkdtempSync(join(dir, "small-"));
+  const job = ["create", "cronjob", "web", "--image=web:tilt-build-2", "--schedule=0 0 29 2 *"];
+  await cluster.kubectl(job);
+  const tags = ["v1", ...Array.from({ length: 10 }, (_, i) => `tilt-build-${i + 1}`)];
+  for (const tag of tags) {
+    writeFileSync(join(small, "version"), tag);
+    await image("build", small, "-t", `web:${tag}`);
+  }
+  const listed = (await image("list")).stdout.match(/(?<=web:)\S+/g);
+  expect(new Set(listed)).toEqual(new Set(["v1", "tilt-build-2", ...tags.slice(-6)]));
+});
+
 test("prune keeps an image that only a CronJob names, also in a stopped cluster, unless forced", async () => {
   write("unused.ts", "");
   await image("build", project, "-t", "idle:1");

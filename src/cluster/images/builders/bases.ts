@@ -12,9 +12,13 @@ import type { BaseImage, ExportedImage } from "../../../runtime/build/archive.ts
 import { hostPlatform } from "../../../runtime/build/arguments.ts";
 import { filesOfTars } from "../../../runtime/build/base-files.ts";
 import { Unsupported } from "../../../runtime/build/dockerfile.ts";
+import { type NewFile, rootOwner } from "../../../runtime/build/image-root.ts";
+import { filesOf, writeLayer } from "../../../runtime/build/layer.ts";
 import { readArchive } from "../../../runtime/images/archive.ts";
+import { BUN_IMAGE, bunFingerprint, writeBunRoot } from "../../../runtime/images/bun.ts";
+import { toByteString } from "../../../runtime/images/bytes.ts";
 import { compressionOfFile } from "../../../runtime/images/compression.ts";
-import { isManifest, parseConfig } from "../../../runtime/images/oci.ts";
+import { architecture, isManifest, parseConfig } from "../../../runtime/images/oci.ts";
 import { isConfigured, isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import { isBuiltIn } from "../../../runtime/targets/runtime.ts";
 import type { ClusterImages } from "../nodes.ts";
@@ -35,8 +39,8 @@ const ACCESS_DENIED = /\b40[13]\b|access denied|authoriz/i;
  * Whether an image matches a platform such as "linux/arm64". As in Docker, any architecture matches
  * if no platform was requested.
  */
-const matchesPlatform = (architecture: string | undefined, platform: string): boolean =>
-  platform === hostPlatform || architecture === platform.split("/")[1];
+const matchesPlatform = (found: string | undefined, platform: string): boolean =>
+  platform === hostPlatform || found === platform.split("/")[1];
 
 async function exportFromEngine(
   { program, id }: EngineImage,
@@ -86,12 +90,36 @@ async function findInCluster(
   { cluster, scratch }: BaseSources,
 ): Promise<LocalImage | undefined> {
   const nodes = await cluster();
+  if (!nodes && normalizeReference(name) === BUN_IMAGE && platform === hostPlatform)
+    return bunImage(scratch);
   const found = await nodes?.find(normalizeReference(name));
   if (found === undefined || !matchesPlatform(found.architecture, platform)) return undefined;
   return {
     id: found.id,
     storedIn: "cluster",
     export: () => nodes!.export(normalizeReference(name), { dir: scratch }),
+  };
+}
+
+/** Without a cluster, the Bun image is written as a node would write it. */
+function bunImage(scratch: string): LocalImage {
+  return {
+    id: bunFingerprint(),
+    storedIn: "kubun",
+    async export() {
+      const root = mkdtempSync(join(scratch, "bun-"));
+      const { config } = writeBunRoot(root);
+      const files = filesOf(toByteString(root)).map(([path, file]): [string, NewFile] => [
+        path,
+        { ...file, ...rootOwner, mtime: 0n },
+      ]);
+      const layer = writeLayer(`${root}.tar`, files);
+      const rootfs = { type: "layers", diff_ids: [layer.digest] };
+      return {
+        configBytes: Buffer.from(JSON.stringify({ architecture, os: "linux", config, rootfs })),
+        layers: [{ ...layer, mediaType: MediaType.layer }],
+      };
+    },
   };
 }
 

@@ -26,10 +26,10 @@ import {
   type Builder,
   type BuildFlag,
   type BuildRequest,
+  type BuildResult,
   buildCacheDir,
   buildFailed,
   flagArguments,
-  inputsDir,
   type LocalImage,
   writeDockerfile,
 } from "./builder.ts";
@@ -122,14 +122,17 @@ const readTable = <T>(driver: Driver, table: "images" | "layers"): T[] =>
 
 export class Buildah implements Builder {
   readonly kind = "buildah";
+  readonly inputsDir: string;
   readonly #name: ProgramName;
   readonly #driver: Driver;
   readonly #program: Program;
 
-  constructor(name: ProgramName) {
+  /** @param inputsDir a private directory */
+  constructor(name: ProgramName, inputsDir: string) {
     const env = { REGISTRY_AUTH_FILE: process.env.REGISTRY_AUTH_FILE ?? callersAuthFile() };
     mkdirSync(buildCacheDir(), { recursive: true });
     mkdirSync(storageDir(), { recursive: true, mode: 0o700 });
+    this.inputsDir = inputsDir;
     this.#name = name;
     this.#driver = chooseDriver(name);
     this.#program = new Program(name, storageFlags(this.#driver), env);
@@ -164,8 +167,8 @@ export class Buildah implements Builder {
     return name !== "cache-to" || isRepository(value);
   }
 
-  async testBuild(dockerfile: string, scratch: string): Promise<string | undefined> {
-    const dir = dirname(writeDockerfile(dockerfile, scratch));
+  async testBuild(dockerfile: string): Promise<string | undefined> {
+    const dir = dirname(writeDockerfile(dockerfile, this.inputsDir));
     // With --timestamp=0, a repeated test build adds nothing to the cache.
     const { code, stderr } = await this.#program.run(
       "build",
@@ -181,9 +184,9 @@ export class Buildah implements Builder {
 
   async provideBaseImage(
     { name, platform, local }: BaseImage,
-    { flags, scratch }: Pick<BuildRequest, "flags" | "scratch">,
+    flags: readonly BuildFlag[],
   ): Promise<string> {
-    if (local !== undefined) return await this.#copy(local, scratch);
+    if (local !== undefined) return await this.#copy(local);
     // Buildah would search different registries than Docker does for a short name, so pass the
     // fully qualified name.
     const full = normalizeReference(name);
@@ -201,10 +204,10 @@ export class Buildah implements Builder {
     );
   }
 
-  async #copy(image: LocalImage, scratch: string): Promise<string> {
+  async #copy(image: LocalImage): Promise<string> {
     const name = `${BASE_REPOSITORY}:${digestHex(image.id)}`;
     if (await this.#program.succeeds("tag", name, name)) return name;
-    const archive = join(scratch, "base.tar");
+    const archive = join(this.inputsDir, "base.tar");
     const { configBytes, layers } = await image.export();
     const config = parseConfig(configBytes);
     writeArchive(archive, name, {
@@ -220,18 +223,15 @@ export class Buildah implements Builder {
     return name;
   }
 
-  async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {
-    const [idFile, ignoreFile, archive] = [
-      join(scratch, "id"),
-      join(scratch, "ignore"),
-      join(scratch, "image.tar"),
-    ];
+  async build({ context, dockerfile, flags }: BuildRequest): Promise<BuildResult> {
+    const idFile = join(this.inputsDir, "id");
+    const ignoreFile = join(this.inputsDir, "ignore");
     // Buildah does not apply .dockerignore to RUN --mount=type=bind, and treats "!" patterns
     // differently from Docker. So it gets a filtered copy of the context and an empty ignore file.
     const dir =
       context.excludedPaths.size === 0
         ? context.dir
-        : stageContext(context, join(inputsDir(scratch), "context"));
+        : stageContext(context, join(this.inputsDir, "context"));
     writeFileSync(ignoreFile, "");
     const startedAt = Date.now();
     const buildahFlags = flags.flatMap(forBuildah);
@@ -244,7 +244,7 @@ export class Buildah implements Builder {
         "--iidfile",
         idFile,
         "--file",
-        writeDockerfile(dockerfile, scratch),
+        writeDockerfile(dockerfile, this.inputsDir),
       ],
       // A separate build network would add a bridge and firewall rules to the machine.
       ...(buildahFlags.some(([name]) => name === "network") ? [] : ["--network=host"]),
@@ -255,16 +255,21 @@ export class Buildah implements Builder {
     );
     if (!built) throw buildFailed(this.#program.name);
     const id = readFileSync(idFile, "utf8").trim();
-    await this.#program.output("push", "--quiet", id, `docker-archive:${archive}`);
-    await this.#shrinkCache(startedAt, id);
-    return archive;
+    const push = ["push", "--quiet", "--tls-verify=false", id];
+    return {
+      id,
+      hasCompressedDigests: false,
+      push: async (name) => (await this.#program.run(...push, `docker://${name}`)).code === 0,
+      save: async (file) => void (await this.#program.output(...push, `docker-archive:${file}`)),
+      [Symbol.asyncDispose]: () => this.#shrinkCache(startedAt, id),
+    };
   }
 
   /** Buildah must delete its cache itself, because the files may belong to subordinate user IDs. */
   static async clearCache(): Promise<void> {
     const name = (["buildah", "podman"] as const).find((program) => which(program));
     if (!name || !existsSync(storageDir())) return;
-    const buildah = new Buildah(name);
+    const buildah = new Buildah(name, buildCacheDir());
     await buildah.#clearOtherDriver();
     await buildah.#program.output("rmi", "--all", "--force");
   }

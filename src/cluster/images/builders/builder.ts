@@ -6,10 +6,10 @@ import type { ExportedImage } from "../../../runtime/build/archive.ts";
 import type { BuildContext } from "../../../runtime/build/context.ts";
 import { isRoot } from "../../model/owner.ts";
 
-/** An image on this machine: in the cluster, or in the user's Docker or Podman. */
+/** An image on this machine: in the cluster, in the user's Docker or Podman, or built in. */
 export interface LocalImage {
   id: string;
-  storedIn: "cluster" | "docker" | "podman";
+  storedIn: "cluster" | "docker" | "podman" | "kubun";
   export(): Promise<ExportedImage>;
 }
 
@@ -32,40 +32,46 @@ export interface BuildRequest {
   /** The text of the Dockerfile. */
   dockerfile: string;
   flags: readonly BuildFlag[];
-  /** A private directory of this user. */
-  scratch: string;
+}
+
+/** An image in its builder's store. */
+export interface BuildResult extends AsyncDisposable {
+  /** The digest of its config, or with some versions of Docker, of its manifest. */
+  readonly id: string;
+  /** Whether a push asks the registry for layers by other digests than their diff IDs. */
+  readonly hasCompressedDigests: boolean;
+  /** Pushes it over plain HTTP, and resolves to whether that succeeded. */
+  push(reference: string): Promise<boolean>;
+  /** Writes all of it as a Docker archive. */
+  save(file: string): Promise<void>;
 }
 
 export interface Builder {
   readonly kind: "docker" | "buildah";
+  /** The directory for copies of the build's inputs. The builder may read them as another user. */
+  readonly inputsDir: string;
   /** Such as "Buildah 1.28.2". */
   title(): Promise<string>;
   /** Whether the builder supports the flag. */
   supportsFlag(flag: BuildFlag): boolean;
   /** Runs a silent test build and discards the image. Returns the error output if it fails. */
-  testBuild(dockerfile: string, scratch: string): Promise<string | undefined>;
+  testBuild(dockerfile: string): Promise<string | undefined>;
   /**
    * Makes an image available to the next build, and returns the name by which its Dockerfile finds
    * it.
    */
-  provideBaseImage(
-    base: BaseImage,
-    request: Pick<BuildRequest, "flags" | "scratch">,
-  ): Promise<string>;
-  /** Shows the build on stderr. Returns a Docker archive in `scratch` that holds the image. */
-  build(request: BuildRequest): Promise<string>;
+  provideBaseImage(base: BaseImage, flags: readonly BuildFlag[]): Promise<string>;
+  /** Shows the build on stderr. */
+  build(request: BuildRequest): Promise<BuildResult>;
 }
 
 /** The repository under which a builder keeps copies of local images, tagged with their IDs. */
 export const BASE_REPOSITORY = "localhost/kubun-base";
 
-/** The directory for copies of the build's inputs. The builder may read them as another user. */
-export const inputsDir = (scratch: string): string => join(scratch, "inputs");
-
 /** Writes a Dockerfile into a new directory among the inputs, and returns its path. */
-export function writeDockerfile(text: string, scratch: string): string {
-  mkdirSync(inputsDir(scratch), { recursive: true });
-  const file = join(mkdtempSync(join(inputsDir(scratch), "dockerfile-")), "Dockerfile");
+export function writeDockerfile(text: string, inputsDir: string): string {
+  mkdirSync(inputsDir, { recursive: true });
+  const file = join(mkdtempSync(join(inputsDir, "dockerfile-")), "Dockerfile");
   writeFileSync(file, text);
   return file;
 }

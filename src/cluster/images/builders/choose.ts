@@ -20,7 +20,10 @@ export interface BuildRequirements {
   /** The instructions of the stages that are built. */
   instructions: readonly Instruction[];
   flags: readonly BuildFlag[];
+  /** A private directory of this user. */
   scratch: string;
+  /** Gets what must be removed after the build. */
+  resources: AsyncDisposableStack;
 }
 
 export interface BuilderChoice {
@@ -33,13 +36,16 @@ export interface BuilderChoice {
 }
 
 /** The available builders, in order of preference. Installs Buildah if there is none. */
-async function* candidates(name: BuilderName): AsyncGenerator<Builder> {
-  const docker = name === "auto" || name === "docker" ? await Docker.find() : undefined;
+async function* candidates(
+  name: BuilderName,
+  { scratch, resources }: BuildRequirements,
+): AsyncGenerator<Builder> {
+  const docker = name === "auto" || name === "docker" ? await Docker.find(resources) : undefined;
   if (docker !== undefined) yield docker;
   const installed = (["podman", "buildah"] as const).filter(
     (program) => [program, "auto"].includes(name) && which(program),
   );
-  for (const program of installed) yield new Buildah(program);
+  for (const program of installed) yield new Buildah(program, scratch);
   if (docker !== undefined || installed.length > 0) return;
   if (name === "docker")
     throw new UsageError(
@@ -47,7 +53,7 @@ async function* candidates(name: BuilderName): AsyncGenerator<Builder> {
     );
   if (name === "podman") throw new UsageError("--builder podman: podman is not installed");
   installPackages([buildah]);
-  yield new Buildah("buildah");
+  yield new Buildah("buildah", scratch);
 }
 
 function remedyFor(
@@ -61,12 +67,8 @@ function remedyFor(
   return workaround ? `${workaround}, or ${upgrade}` : upgrade;
 }
 
-async function supports(
-  builder: Builder,
-  { sample, unsupportedError }: Feature,
-  scratch: string,
-): Promise<boolean> {
-  const attempt = (lines: string) => builder.testBuild(`FROM scratch\n${lines}\n`, scratch);
+async function supports(builder: Builder, { sample, unsupportedError }: Feature): Promise<boolean> {
+  const attempt = (lines: string) => builder.testBuild(`FROM scratch\n${lines}\n`);
   const error = await attempt(sample);
   if (error === undefined) return true;
   // If a plain COPY fails too, the failure is unrelated to the feature. Assume support, and let the
@@ -79,7 +81,7 @@ async function supports(
 /** Returns what the builder lacks and the remedy, if it cannot do the build. */
 async function assess(
   builder: Builder,
-  { dockerfile, instructions, flags, scratch }: BuildRequirements,
+  { dockerfile, instructions, flags }: BuildRequirements,
 ): Promise<BuilderChoice | string> {
   const unsupportedMessage = async (what: string, remedy: string) =>
     `${await builder.title()} does not support ${what}: ${remedy}`;
@@ -98,7 +100,7 @@ async function assess(
   for (const i of dockerfile.instructions.filter((i) => i.hasHeredoc || instructions.includes(i)))
     for (const feature of featuresOf(i).filter(({ name }) => !tried.has(name))) {
       tried.add(feature.name);
-      if (await supports(builder, feature, scratch)) continue;
+      if (await supports(builder, feature)) continue;
       if (!feature.name.endsWith(" --link"))
         return `Dockerfile line ${i.line}: ${await unsupportedMessage(feature.name, remedyFor(builder, feature))}`;
       stripLinkFlag = true;
@@ -115,7 +117,7 @@ export async function chooseBuilder(
   needs: BuildRequirements,
 ): Promise<BuilderChoice> {
   const unsupportedReasons: string[] = [];
-  for await (const builder of candidates(name)) {
+  for await (const builder of candidates(name, needs)) {
     const result = await assess(builder, needs);
     if (typeof result !== "string") return result;
     unsupportedReasons.push(result);

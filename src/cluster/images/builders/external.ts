@@ -20,12 +20,14 @@ import {
 import { stageContext } from "../../../runtime/build/stage.ts";
 import { type BaseSources, findBase } from "./bases.ts";
 import { rootlessRemedy } from "./buildah.ts";
-import { type Builder, type BuildFlag, type BuildRequest, inputsDir } from "./builder.ts";
+import type { Builder, BuildFlag, BuildRequest, BuildResult } from "./builder.ts";
 import { type BuilderChoice, type BuilderName, chooseBuilder } from "./choose.ts";
 
 export interface ExternalBuild extends BuildRequest {
   buildArgs: BuildArgs;
   sources: BaseSources;
+  /** Gets the result, and what else must be removed after the build. */
+  resources: AsyncDisposableStack;
 }
 
 const valuesOf = (flags: readonly BuildFlag[], flagName: string): string[] =>
@@ -67,12 +69,11 @@ async function provide(
     valuesOf(build.flags, "pull").length > 0
       ? undefined
       : await findBase(name, platform, build.sources);
-  return await builder.provideBaseImage({ name, platform, local }, build);
+  return await builder.provideBaseImage({ name, platform, local }, build.flags);
 }
 
-/** Returns an archive of the image, which has no name. */
-export async function buildWith(name: BuilderName, build: ExternalBuild): Promise<string> {
-  const { flags, buildArgs, scratch } = build;
+export async function buildWith(name: BuilderName, build: ExternalBuild): Promise<BuildResult> {
+  const { flags, buildArgs, sources, resources } = build;
   const dockerfile = parseDockerfile(build.dockerfile);
   const [target, platform] = [valuesOf(flags, "target")[0], valuesOf(flags, "platform")[0]];
   const { instructions, images } = targetDependencies(dockerfile, { buildArgs, target, platform });
@@ -80,14 +81,15 @@ export async function buildWith(name: BuilderName, build: ExternalBuild): Promis
     dockerfile,
     instructions,
     flags,
-    scratch,
+    scratch: sources.scratch,
+    resources,
   });
   if (builder.kind === "buildah" && valuesOf(flags, "quiet").length === 0)
     process.stderr.write(
       `Building with ${await builder.title()}. Its images can differ from Docker's: see docs/reference/images.md.\n`,
     );
   try {
-    return await runBuild({ builder, stripLinkFlag }, dockerfile, images, build);
+    return resources.use(await runBuild({ builder, stripLinkFlag }, dockerfile, images, build));
   } catch (error) {
     const remedy = builder.kind === "buildah" && rootlessRemedy();
     throw remedy ? new Error(`${(error as Error).message}\n${remedy}`, { cause: error }) : error;
@@ -99,8 +101,8 @@ async function runBuild(
   dockerfile: Dockerfile,
   images: readonly ImageUse[],
   build: ExternalBuild,
-): Promise<string> {
-  const { flags, scratch } = build;
+): Promise<BuildResult> {
+  const { flags } = build;
   const changed = new Map<Instruction, Instruction>();
   const provided = new Map<string, string>();
   for (const use of usesCustomFrontend(dockerfile) ? [] : images) {
@@ -119,8 +121,6 @@ async function runBuild(
   return await builder.build({
     ...build,
     dockerfile: rewrite(dockerfile, (i) => withoutLink(changed.get(i) ?? i)),
-    flags: flags.map((flag, i) =>
-      withStagedContext(flag, join(inputsDir(scratch), `context-${i}`)),
-    ),
+    flags: flags.map((flag, i) => withStagedContext(flag, join(builder.inputsDir, `context-${i}`))),
   });
 }

@@ -1,9 +1,9 @@
 // `kind load docker-image` and `kind load image-archive`
 
 import { engines } from "../../../cluster/images/builders/engines.ts";
+import type { ImportDestination, Nodes } from "../../image/deliver.ts";
 import { importArchive } from "../../image/import.ts";
 import { loadImages } from "../../image/load.ts";
-import type { ImportDestination } from "../../image/progress.ts";
 import { openAllNodes, openNamedNodes } from "../../image/targets.ts";
 import { type ClusterSelector, findCluster } from "../../model/find-cluster.ts";
 import { type FlagValues, list, UsageError } from "../../model/flags.ts";
@@ -19,7 +19,7 @@ function destination({
   name,
   nodes,
   lock,
-}: FlagValues<typeof flags> & ClusterSelector): ImportDestination {
+}: FlagValues<typeof flags> & ClusterSelector): ImportDestination<Nodes> {
   const selector = { "data-dir": existingCluster(name).dir.path, lock };
   return {
     async open() {
@@ -27,7 +27,9 @@ function destination({
       const { dir, cluster } = await findCluster(selector);
       return openNamedNodes(dir, cluster, nodes);
     },
-    onImported: (image) => log(`Image: "${image}" loaded`),
+    onImported(_, images) {
+      for (const image of images) log(`Image: "${image}" loaded`);
+    },
   };
 }
 
