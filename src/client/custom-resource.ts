@@ -4,7 +4,6 @@ import { deepEqual } from "../api/equal.ts";
 import type {
   CustomResourceColumnDefinition,
   CustomResourceDefinition,
-  CustomResourceDefinitionVersion,
   CustomResourceSubresourceScale,
   JSONSchemaProps,
 } from "../api/gen/apiextensions/v1.ts";
@@ -87,6 +86,8 @@ export type Convert = (object: KubeObject) => { spec: unknown; status?: object |
 export interface Version {
   readonly name: string;
   readonly schema: JSONSchemaProps;
+  /** The name of the next version. */
+  readonly next?: string;
   readonly up?: Convert;
   readonly down?: Convert;
 }
@@ -189,21 +190,6 @@ function rootSchema(
   return { type: "object", required: ["spec"], properties: { spec, status } };
 }
 
-/**
- * In each version of a CRD that has several. See operator/stand-in.ts.
- * @internal
- */
-export const ORIGINAL_FIELD = "unconverted";
-
-function withOriginalField(
-  version: CustomResourceDefinitionVersion,
-): CustomResourceDefinitionVersion {
-  const root = version.schema!.openAPIV3Schema!;
-  const description = "Set by the operator if the object cannot be converted to this version.";
-  const properties = { ...root.properties, [ORIGINAL_FIELD]: { type: "string", description } };
-  return { ...version, schema: { openAPIV3Schema: { ...root, properties } } };
-}
-
 /** Adds the versions of `previous` to a CRD, and returns them. */
 function addPrevious(
   { spec }: CustomResourceDefinition,
@@ -239,12 +225,11 @@ function addPrevious(
       served: served && version.served,
       storage: storage && version.storage,
     });
-  spec.versions = spec.versions.map(withOriginalField);
   // Without a webhook, the API server would only change the apiVersion, and drop fields.
   const service = { namespace: "default", name: "install-this-crd-with-manifests-of" };
   const webhook = { conversionReviewVersions: ["v1"], clientConfig: { service } };
   spec.conversion = { strategy: "Webhook", webhook };
-  return [{ ...newest, up: up as Convert, down: down as Convert }, ...older];
+  return [{ ...newest, next: own.name, up: up as Convert, down: down as Convert }, ...older];
 }
 
 /**

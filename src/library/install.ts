@@ -8,11 +8,10 @@ import { serviceNameOf } from "../client/operator/layout.ts";
 import "../client/operator/admission.ts";
 import "../client/operator/controller.ts";
 import "../client/operator/conversion-webhook.ts";
-import "../client/operator/conversion-failures.ts";
 import "../client/operator/shared-election.ts";
 import type { BaseBackend } from "./backend.ts";
 
-/** The Deployment is only validated, so that no pod stands for it. */
+/** Creates the namespaces too. The Deployment is only validated, so that no pod stands for it. */
 export async function install(
   { transport, name: fieldManager }: Client,
   backend: BaseBackend,
@@ -33,6 +32,11 @@ export async function install(
   await backend.serveWebhooks(`${namespace}/${serviceNameOf(installation)}`, (path, body) =>
     answerWebhook(installation, path, body),
   );
+  const namespaces = [...new Set(items.flatMap(({ metadata }) => metadata.namespace ?? []))].map(
+    (each) => ({ apiVersion: "v1", kind: "Namespace", metadata: { name: each } }),
+  );
+  // A manager of its own leaves the labels that the test has applied.
+  await applyManifests(transport, namespaces, { fieldManager: `${fieldManager}-install` });
   const others = items.filter((item) => item !== deployment);
   await applyManifests(transport, others, { fieldManager });
   await applyManifests(transport, deployment!, { fieldManager, dryRun: true });

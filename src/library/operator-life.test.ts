@@ -47,9 +47,13 @@ const v2 = customResource({
 // biome-ignore lint/suspicious/noExplicitAny: each test has its own kind
 type Any = any;
 
-async function deploy(cluster: Cluster, parts: Partial<Operator<Any>>): Promise<OperatorManifests> {
+async function deploy(
+  cluster: Cluster,
+  parts: Partial<Operator<Any>>,
+  createNamespace = false,
+): Promise<OperatorManifests> {
   const operator = { async reconcile() {}, ...parts } as Operator<KubeObject>;
-  const manifests = manifestsOf(operator, identity);
+  const manifests = manifestsOf(operator, { ...identity, createNamespace });
   void operate(await cluster.install(manifests), operator);
   return manifests;
 }
@@ -131,7 +135,7 @@ test.each(["apps/v1/Deployment", "apps/v1/ReplicaSet", "v1/Pod"] as const)(
   async (kind) => {
     await using cluster = await Cluster.start({ nodes: 1, simulated: true });
     const operator = { of: builtin(kind) as Collection, validate() {}, async reconcile() {} };
-    const { items } = manifestsOf(operator, identity);
+    const { items } = manifestsOf(operator, { ...identity, createNamespace: true });
     await cluster.apply(items.filter((item) => item.kind !== "Deployment"));
     const lookalike =
       kind === "v1/Pod"
@@ -183,13 +187,13 @@ test("an operator for kube-system validates it", async () => {
   ).rejects.toThrow("never");
 });
 
-test("install creates no namespace that the manifests lack", async () => {
+test("install creates the namespaces that are missing, and keeps the labels of the others", async () => {
   await using cluster = await Cluster.start();
-  const manifests = manifestsOf(
-    { of: v1, async reconcile() {} },
-    { ...identity, createNamespace: false },
-  );
-  await expect(cluster.install(manifests)).rejects.toThrow('namespaces "ops" not found');
+  const labels = { "pod-security.kubernetes.io/enforce": "baseline" };
+  await cluster.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "ops", labels } });
+  await deploy(cluster, { of: v1, namespace: "shop" });
+  expect((await cluster.in("v1/Namespace").get("ops")).metadata.labels).toMatchObject(labels);
+  await cluster.in("v1/Namespace").get("shop");
 });
 
 test("an operator takes the namespace of its manifests, whatever its client names", async () => {
@@ -223,16 +227,20 @@ async function remove(cluster: Cluster, { items }: OperatorManifests): Promise<s
   return errors;
 }
 
-test("a deletion of the manifests waits for the finalizers, and ends with the namespace", async () => {
+test("a deletion of the manifests waits for the finalizers, and ends with the namespace that they create", async () => {
   await using cluster = await Cluster.start();
   const finalized: string[] = [];
-  const manifests = await deploy(cluster, {
-    of: v1,
-    async finalize({ metadata }, { client }) {
-      await client.in(v1, metadata.namespace).get(metadata.name);
-      finalized.push(metadata.name);
+  const manifests = await deploy(
+    cluster,
+    {
+      of: v1,
+      async finalize({ metadata }, { client }) {
+        await client.in(v1, metadata.namespace).get(metadata.name);
+        finalized.push(metadata.name);
+      },
     },
-  });
+    true,
+  );
   for (const name of ["a", "b"]) {
     await cluster.in(v1).create({ metadata: { name }, spec: { size: 1 } });
     await cluster.waitFor(v1, name, ({ metadata }) => Boolean(metadata.finalizers));
@@ -254,13 +262,9 @@ test("an operator that cannot finalize in time is not deleted", async () => {
   expect(await failure).toContain("delete the manifests again once the CRD is gone");
 });
 
-test("a deletion of the manifests keeps a namespace that has existed, and a watched one", async () => {
+test("by default, a deletion of the manifests keeps every namespace", async () => {
   await using cluster = await Cluster.start();
-  await cluster.in("v1/Namespace").create({ metadata: { name: "ops" } });
-  const manifests = await deploy(cluster, { of: v1, namespace: "shop" });
-  expect(await remove(cluster, manifests)).toEqual([
-    expect.stringMatching(/"ops" is forbidden.*this namespace is kept/),
-    expect.stringMatching(/"shop" is forbidden.*this namespace is kept/),
-  ]);
-  await eventually(() => cluster.in("v1/Namespace").delete("ops"));
+  expect(await remove(cluster, await deploy(cluster, { of: v1, namespace: "shop" }))).toEqual([]);
+  for (const name of ["ops", "shop"])
+    expect((await cluster.in("v1/Namespace").get(name)).status?.phase).toBe("Active");
 });

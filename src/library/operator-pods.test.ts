@@ -153,7 +153,7 @@ test("a reconcile that meets a webhook without pods is logged without a stack", 
   await cluster.in(v1).create({ metadata: { name: "a" }, spec: {} });
   const guard = { of: builtin("v1/ConfigMap"), validate() {}, async reconcile() {} };
   await cluster.in("v1/Namespace").create({ metadata: { name: "ops" } });
-  await cluster.apply(manifestsOf(guard, options));
+  await cluster.apply(manifestsOf(guard, { ...options, createNamespace: true }));
   let log = "";
   using _log = { [Symbol.dispose]: setLogWriter((line) => (log += line)) };
   void operate(cluster.client, {

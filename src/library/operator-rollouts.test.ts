@@ -167,14 +167,39 @@ test("an up that throws is reported, and holds a pod back only while another is 
   await cluster.apply(deploymentOf(plain(v1)));
   await cluster.waitFor("apps/v1/Deployment", "caches", "Available", { namespace: "ops" });
   const expectAt = startPod(client, operator);
-  await expectAt("/readyz", /^503 cannot convert default\/a to example.com\/v2: Error: unlucky/);
-  expect((await cluster.in(alone).list()).items).toMatchObject([
-    { metadata: { labels: { "operator.kubun.dev/conversion": "Failed" } } },
-  ]);
+  await expectAt("/readyz", /^503 cannot convert default\/a to example.com\/v2: unlucky/);
+  await expect(cluster.in(alone).list()).rejects.toThrow("cannot convert default/a");
   await expectAt("/metrics", /^operator_conversion_failures_total\{.*\} [1-9]/m);
   await eventually(async () => expect(await eventsOf(cluster)).toContain("ConversionFailed"));
 
   await cluster.in("apps/v1/Deployment", "ops").delete("caches");
   await cluster.clock.advance(2000);
   await expectAt("/readyz", /^200/);
+});
+
+test("a pod names the objects that an old version cannot show, and takes over after their repair", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, simulated: true });
+  const spec = (tier: z.ZodType<string>) => ({ ...names, spec: z.object({ tier }) });
+  const first = customResource({ ...spec(z.enum(["public"])), version: "v1" });
+  const same = ({ spec: { tier } }: { spec: { tier: string } }) => ({ spec: { tier } });
+  const previous = { of: first, up: same, down: same };
+  const current = customResource({ ...spec(z.string()), version: "v2", previous });
+  await cluster.apply(customResource({ ...spec(z.string()), version: "v2" }).crd);
+  const caches = cluster.in(current);
+  for (const [name, tier] of Object.entries({ a: "vault", b: "public", c: "vault" }))
+    await caches.create({ metadata: { name, finalizers: ["example.com/a"] }, spec: { tier } });
+  const client = await install(cluster, plain(current));
+  await cluster.apply(deploymentOf(plain(current)));
+  await cluster.waitFor("apps/v1/Deployment", "caches", "Available", { namespace: "ops" });
+  const expectAt = startPod(client, plain(current));
+  await expectAt("/readyz", /^503 cannot convert default\/a .*"vault".*2 fail: also default\/c\./);
+  await expect(cluster.in(first).get("a")).rejects.toThrow("cannot convert default/a");
+  expect((await cluster.in(first).get("b")).spec).toEqual({ tier: "public" });
+
+  await caches.patch("a", { spec: { tier: "public" } });
+  await caches.delete("c");
+  await caches.patch("c", { metadata: { finalizers: [] } });
+  await cluster.clock.advance(2000);
+  await expectAt("/readyz", /^200/);
+  expect((await cluster.in(first).list()).items).toHaveLength(2);
 });

@@ -435,3 +435,57 @@ test("an operator that cannot renew its Lease loses it during an advance", async
   await cluster.clock.advance(60_000);
   expect(await failure).toContain("lost the leader election");
 });
+
+test.each([
+  ["down maps it", true],
+  ["the old version is not served", false],
+])("an apply moves to a new version and uses its new value, if %s", async (_, served) => {
+  const specOf = (...tiers: string[]) => z.object({ tier: z.enum(tiers) });
+  const old = customResource({ ...names, version: "v1", spec: specOf("public") });
+  const current = customResource({
+    ...names,
+    version: "v2",
+    spec: specOf("public", "vault"),
+    previous: {
+      of: old,
+      served,
+      up: ({ spec }) => ({ spec }),
+      down: ({ spec }) => ({ spec: served ? { tier: "public" } : spec }),
+    },
+  });
+  await using cluster = await Cluster.start();
+  const metadata = { name: "a" };
+  await cluster.apply(old.crd);
+  await cluster.client.apply(old, { metadata, spec: { tier: "public" } });
+  await using _operator = await deploy(cluster, { of: current, async reconcile() {} });
+  await cluster.client.apply(current, { metadata, spec: { tier: "vault" } });
+  expect((await cluster.in(current).get("a")).spec).toEqual({ tier: "vault" });
+});
+
+test("an apply resets a field to the default that only its version has", async () => {
+  const old = customResource({
+    ...names,
+    version: "v1",
+    spec: z.object({ a: z.int().optional() }),
+  });
+  const current = customResource({
+    ...names,
+    version: "v2",
+    spec: z.object({ a: z.int().default(1), b: z.int().default(1), c: z.int() }),
+    previous: {
+      of: old,
+      up: ({ spec }) => ({ spec: { a: spec.a ?? 1, b: 1, c: 0 } }),
+      down: ({ spec }) => ({ spec }),
+    },
+  });
+  await using cluster = await Cluster.start();
+  await using _ = await deploy(cluster, { of: current, async reconcile() {} });
+  const metadata = { name: "a" };
+  await cluster.client.apply(current, { metadata, spec: { a: 5, b: 5, c: 5 } });
+  await cluster.client
+    .named("bob")
+    .in(old)
+    .patch("a", { metadata: { labels: { by: "bob" } } });
+  const { spec } = await cluster.client.apply(current, { metadata, spec: { c: 5 } });
+  expect(spec).toEqual({ a: 1, b: 1, c: 5 });
+});

@@ -7,18 +7,17 @@ import { answerWebhook, type Installation } from "../installation.ts";
 import { builtin } from "../resources.ts";
 import { admissionWebhook } from "./admission.ts";
 import { kindOfHook } from "./callers.ts";
+import { convertedTo } from "./conversion.ts";
 import type { Hook } from "./layout.ts";
 import { OperatorMetrics } from "./metrics.ts";
 import {
   type Any,
-  LABEL,
   memoryClient,
   objectOf,
   operatorOf,
   pools,
   sites,
   unfit,
-  unversioned,
   V1,
   V2,
   withMetadata,
@@ -28,7 +27,6 @@ import { addWebhooks } from "./webhooks.ts";
 afterAll(setLogWriter(() => {}));
 
 const crds = builtin(kindOfHook.convert);
-const configMaps = builtin("v1/ConfigMap");
 
 async function answerOf(
   hook: Hook,
@@ -50,7 +48,6 @@ const denial = (code: number, message: string) => ({
   status: { code, message: expect.stringContaining(message) },
 });
 const site = objectOf(V2, { env: { a: "1" } });
-const standIn = (label: string): Any => withMetadata(site, { labels: { [LABEL]: label } });
 
 test.each<[unknown, object]>([
   [undefined, allowed],
@@ -104,7 +101,7 @@ async function callOf(of: object, request: object, peers = memoryClient()): Prom
   return call;
 }
 
-test("validate gets the object, the stored one if that is known, and the user", async () => {
+test("validate gets the object, the stored one, and the user", async () => {
   const user = { username: "alice" };
   const old = objectOf(V2, {});
   expect(await callOf(sites, { object: site, oldObject: old, userInfo: user })).toEqual({
@@ -113,28 +110,15 @@ test("validate gets the object, the stored one if that is known, and the user", 
     user,
   });
   expect(await callOf(sites, { object: site })).toEqual({ object: site, old: undefined });
-  const oldOf = async (oldObject: object) => (await callOf(sites, { object: site, oldObject })).old;
-  expect(await oldOf(standIn("ReadOnly"))).toEqual(standIn("ReadOnly"));
-  expect(await oldOf(standIn("Failed"))).toBeUndefined();
 });
 
-test("validate is not called if only finalizers or owners change, or for a stand-in", async () => {
+test("validate is not called if only finalizers or owners change", async () => {
   const object = withMetadata(site, {
     finalizers: ["a/b"],
     ownerReferences: [{}],
     managedFields: [{}],
   });
   expect(await callOf(sites, { object, oldObject: site })).toBeUndefined();
-  expect(await callOf(sites, { object: standIn("Failed") })).toBeUndefined();
-});
-
-test.each([
-  ["one version", unversioned],
-  ["no conversions", configMaps],
-])("the label of a stand-in does not get past validate in a kind with %s", async (_, of) => {
-  expect(await callOf(of, { object: standIn("Failed") })).toMatchObject({
-    object: standIn("Failed"),
-  });
 });
 
 test.each([
@@ -205,6 +189,19 @@ test.each([
   const object = { ...objectOf(V2, {}, { managedFields }), status: {} };
   const request = { subResource, object, oldObject: { ...site, status: { url: "a" } } };
   expect(await answerOf("apply", operatorOf(sites), request)).toMatchObject(denial(403, message));
+});
+
+test("an unclear edit is denied before a default can convert it", async () => {
+  const listeners = [{ port: 80, name: "http" }];
+  const oldObject = convertedTo(sites, objectOf(V2, { listeners }), V1);
+  const request = {
+    resource: { version: "v1" },
+    oldObject,
+    object: { ...oldObject, spec: { port: 81 } },
+  };
+  expect(await answerOf("apply", operatorOf(sites), request)).toMatchObject(
+    denial(403, "hidden part of spec.listeners"),
+  );
 });
 
 type Peers = ReturnType<typeof memoryClient>;
@@ -301,9 +298,9 @@ test("each path has its hook, conversions that fail are counted, and no operator
     expect(await validate("v2")).toMatchObject(denial(403, "no"));
     expect(await validate("v1")).toMatchObject(denial(500, "no running operator of team serves"));
     await convert(unfit, objectOf(V1, {}), unfit);
-    expect(failures()).toEqual(counted(2));
+    expect(failures()).toEqual(counted(1));
     await convert(objectOf("example.com/v9", {}));
-    expect(failures()).toEqual(counted(3));
+    expect(failures()).toEqual(counted(2));
   }
   await expect(validate("v2")).rejects.toThrow("no running operator");
 });

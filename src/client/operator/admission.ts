@@ -14,15 +14,15 @@ import { versionsOf } from "../custom-resource.ts";
 import type { Webhook } from "../installation.ts";
 import type { Stored } from "../object-types.ts";
 import { editable } from "../results.ts";
-import { applyProblemOf } from "./applied.ts";
-import { convertedTo } from "./conversion.ts";
+import { applyProblemOf, withoutDroppedFields } from "./applied.ts";
+import { convertedTo, type Resource } from "./conversion.ts";
 import type { AdmissionTools, Operator } from "./definition.ts";
-import { type Hook, standInOf } from "./layout.ts";
+import type { Hook } from "./layout.ts";
 import { withEmptied } from "./partial-objects.ts";
 import { missingPermissionOf } from "./permissions.ts";
-import { isBookkeeping, lossProblemOf } from "./protection.ts";
+import { settled, writeProblemOf } from "./protection.ts";
 import { removalProblemOf } from "./removal.ts";
-import { writeOf } from "./scale.ts";
+import { type Write, writeOf } from "./scale.ts";
 
 type Verdict = Omit<AdmissionResponse, "uid">;
 
@@ -73,6 +73,19 @@ async function defaulted(
   return changeTo(object, edited);
 }
 
+/**
+ * Whether an update changes only what controllers keep in order. An object that is older than a
+ * rule must still be able to lose its finalizers, and to move to a new version.
+ */
+function isBookkeeping({ object, old }: Write): boolean {
+  const ignored = { finalizers: [], ownerReferences: [], managedFields: [], resourceVersion: "" };
+  const content = (each: KubeObject): object => ({
+    ...each,
+    metadata: { ...each.metadata, ...ignored },
+  });
+  return old !== undefined && deepEqual(content(object), content(old));
+}
+
 async function verdictOf(
   client: Client,
   operator: Operator<KubeObject>,
@@ -83,22 +96,21 @@ async function verdictOf(
   const { of } = operator;
   if (hook === "remove") return verdictFor(await removalProblemOf(client, of));
   const write = await writeOf(client, of, request);
-  if (hook === "protect") return verdictFor(lossProblemOf(of, write));
+  if (hook === "protect") return verdictFor(writeProblemOf(of, write));
   if (hook === "apply") {
-    const problem = applyProblemOf(write, request.subResource === "status" ? "status" : "spec");
     const { schema } = versionsOf(of).find(({ name }) => name === request.resource.version)!;
-    // Where only hidden fields remain, it leaves a null, which the schema would refuse.
-    return problem
-      ? verdictFor(problem)
-      : changeTo(write.object, withEmptied(write.object, schema));
+    const part = request.subResource === "status" ? "status" : "spec";
+    const { fieldManager } = (request.options ?? {}) as { fieldManager?: string };
+    // Where only hidden fields remain, an apply leaves a null, which the schema would refuse.
+    const filled = { ...write, object: withEmptied(write.object as Resource, schema) as Resource };
+    const object = withoutDroppedFields(of, filled, part, fieldManager);
+    const result = applyProblemOf(write, part) ?? settled(of, { ...write, object });
+    return typeof result === "string" ? verdictFor(result) : changeTo(write.object, result);
   }
-  // The hook "protect" refuses a stand-in, and knows why.
-  if (isBookkeeping(write) || (versionsOf(of).length > 1 && standInOf(write.object)))
-    return { allowed: true };
+  if (isBookkeeping(write)) return { allowed: true };
   const inOwnVersion = (object: KubeObject): KubeObject =>
     request.resource.version === of.version ? object : convertedTo(of, object, apiVersion(of));
-  const isOldKnown = write.old && standInOf(write.old) !== "Failed";
-  const old = (isOldKnown ? inOwnVersion(write.old!) : undefined) as Stored<KubeObject> | undefined;
+  const old = (write.old && inOwnVersion(write.old)) as Stored<KubeObject> | undefined;
   const tools: AdmissionTools<KubeObject> = { client, old, user: request.userInfo, warn };
   return await (hook === "validate" ? validated : defaulted)(
     operator,

@@ -1,49 +1,108 @@
-// Checks the result of a server-side apply. To find the fields that a manager has
-// dropped, the API server converts the object to the version of every other manager and back.
+// Corrects the result of a server-side apply. To find the fields that a manager has dropped, the API
+// server converts the object to the version of every other manager and back. It cannot remove a part
+// of an annotation, so hidden fields outlast that.
 import { parseJson } from "../../api/codec/exact.ts";
-import type { Json } from "../../api/structural/fields.ts";
-import { identityOf } from "../../api/structural/lists.ts";
-import { memberOf } from "./losses.ts";
+import { deepEqual, isObject } from "../../api/equal.ts";
+import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
+import type { Collection } from "../resources.ts";
+import { convertedTo, type Resource } from "./conversion.ts";
 import type { Fields } from "./managed-fields.ts";
 import type { Write } from "./scale.ts";
+import { itemIdOf } from "./schema-fit.ts";
 
-/** Returns a function that finds a member of `fields` in the value. */
-function finderIn(value: unknown, fields: Fields): (member: string) => unknown {
-  if (!Array.isArray(value)) return (member) => memberOf(value, member.slice(2));
-  const keyed = Object.keys(fields).find((member) => member.startsWith("k:"));
-  const keys = keyed && Object.keys(parseJson(keyed.slice(2)) as object);
-  const idOf = (item: unknown): string =>
-    identityOf((keys ? keys.map((key) => memberOf(item, key) ?? null) : item) as Json);
-  const items = new Map(value.map((item) => [idOf(item), item]));
-  return (member) => items.get(idOf(parseJson(member.slice(2))));
+type Part = "spec" | "status";
+/** Gets a member's path, and its value if it is owned as a whole. Returns whether it stays. */
+type Visit = (path: string, leaf: unknown) => boolean;
+
+/** A copy of the value without those members of `fields` that `visit` rejects. */
+function filtered(value: unknown, fields: Fields, visit: Visit, parent: string): unknown {
+  const kept = (name: string, member: unknown, inner: Fields | undefined): unknown[] => {
+    if (!inner) return [member];
+    const path = `${parent}.${name}`;
+    const leaf = Object.keys(inner).length === 0 ? member : undefined;
+    return visit(path, leaf) ? [filtered(member, inner, visit, path)] : [];
+  };
+  if (isObject(value))
+    return Object.fromEntries(
+      Object.entries(value).flatMap(([name, member]) =>
+        kept(name, member, fields[`f:${name}`]).map((each) => [name, each]),
+      ),
+    );
+  if (!Array.isArray(value)) return value;
+  const members = Object.keys(fields).filter((member) => /^[kv]:/.test(member));
+  const itemOf = (member: string): object => parseJson(member.slice(2)) as object;
+  const keys = members[0]?.startsWith("k:") ? Object.keys(itemOf(members[0])) : undefined;
+  const byId = new Map(members.map((member) => [itemIdOf(itemOf(member), keys), fields[member]]));
+  return value.flatMap((item) => kept(itemIdOf(item, keys), item, byId.get(itemIdOf(item, keys))));
 }
 
-/** The path of one of the fields that only `before` has. */
-function removedPath(fields: Fields, before: unknown, after: unknown): string[] | undefined {
-  if (before === undefined) return undefined;
-  if (after === undefined) return [];
-  const inBefore = finderIn(before, fields);
-  const inAfter = finderIn(after, fields);
-  for (const [member, inner] of Object.entries(fields)) {
-    const path = member !== "." && removedPath(inner, inBefore(member), inAfter(member));
-    if (path) return [member.slice(2), ...path];
-  }
+const fieldsOf = ({ fieldsV1 }: ManagedFieldsEntry, part: Part): Fields | undefined =>
+  (fieldsV1 as Fields | undefined)?.[`f:${part}`];
+
+/** What the managers own of an object in their version, by path. */
+function ownedBy(
+  entries: ManagedFieldsEntry[],
+  object: Resource,
+  part: Part,
+): Map<string, unknown> {
+  const owned = new Map<string, unknown>();
+  const add: Visit = (path, leaf) => Boolean(owned.set(path, leaf));
+  for (const entry of entries.filter(({ apiVersion }) => apiVersion === object.apiVersion))
+    filtered(object[part], fieldsOf(entry, part) ?? {}, add, part);
+  return owned;
+}
+
+const appliersOf = ({ metadata }: Resource): ManagedFieldsEntry[] =>
+  (metadata.managedFields ?? []).filter(({ operation }) => operation === "Apply");
+
+/** The object without what the manager applied before, no longer applies, and nobody else owns. */
+export function withoutDroppedFields(
+  of: Collection,
+  { object, old }: Write,
+  part: Part,
+  manager: string | undefined,
+): Resource {
+  const isOwn = (entry: ManagedFieldsEntry): boolean =>
+    entry.manager === manager && entry.apiVersion === object.apiVersion;
+  const last = old && appliersOf(old).find((entry) => isOwn(entry) && fieldsOf(entry, part));
+  if (!last || !appliersOf(object).some(isOwn)) return object;
+  const entries = object.metadata.managedFields!.filter((entry) => fieldsOf(entry, part));
+  const owned = ownedBy(entries, object, part);
+  const dropped = [...ownedBy([last], object, part).keys()].filter((path) => !owned.has(path));
+  if (dropped.length === 0) return object;
+
+  const without = (paths: Set<string>): Resource => {
+    const value = (object as Resource)[part];
+    const rest = filtered(value, fieldsOf(last, part)!, (path) => !paths.has(path), part);
+    return { ...object, [part]: rest };
+  };
+  const versions = [...new Set(entries.map(({ apiVersion }) => apiVersion!))].filter(
+    (version) => version !== object.apiVersion,
+  );
+  const ownedOf = (each: Resource): unknown =>
+    versions.map((version) => [...ownedBy(entries, convertedTo(of, each, version), part)]);
+  const before = ownedOf(object);
+  const isUnowned = (...paths: string[]): boolean =>
+    deepEqual(ownedOf(without(new Set(paths))), before);
+  // One conversion usually answers for all.
+  return without(
+    new Set(isUnowned(...dropped) ? dropped : dropped.filter((path) => isUnowned(path))),
+  );
 }
 
 /**
- * Why the result of an apply must be refused. If a conversion on the way gives a stand-in, the API
- * server takes the fields that this lacks for dropped ones, although their manager still has them.
- * @param part the other one is ignored by this write
+ * Why the result of an apply must be refused. If a conversion on the way leaves out a field, because
+ * that depends on another manager's, the API server takes it for a dropped one.
  */
-export function applyProblemOf(
-  { object, old }: Write,
-  part: "spec" | "status",
-): string | undefined {
-  for (const { operation, apiVersion, fieldsV1 } of object.metadata.managedFields ?? []) {
-    const fields = (fieldsV1 as Fields | undefined)?.[`f:${part}`];
-    if (operation !== "Apply" || apiVersion !== object.apiVersion || !fields) continue;
-    const path = removedPath(fields, memberOf(old, part), memberOf(object, part));
-    if (path)
-      return `server-side apply would lose ${[part, ...path].join(".")}, because the object cannot be converted to the version of another field manager: use a patch`;
-  }
+export function applyProblemOf({ object, old }: Write, part: Part): string | undefined {
+  const now = ownedBy(appliersOf(object), object, part);
+  const lost =
+    old &&
+    ownedBy(appliersOf(object), old, part)
+      .keys()
+      .find((path) => !now.has(path));
+  return (
+    lost &&
+    `server-side apply would lose ${lost}, because another field manager uses another version: use a patch`
+  );
 }

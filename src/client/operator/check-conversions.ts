@@ -3,10 +3,10 @@ import { checkArgument, checkCollection } from "../check-arguments.ts";
 import { type CustomResource, versionsOf } from "../custom-resource.ts";
 
 /**
- * Tests a `customResource`'s `up` and `down` on generated objects of each version, and on edits of
- * them in each other version. They must not throw, give a result that its schema refuses, drop a
- * field that the newer version has, or depend on anything but the object. The objects are the same in
- * each run.
+ * Tests a `customResource`'s `up` and `down` on generated objects of each version, with values on both
+ * sides of every version's bounds. They must not throw, give a result that a served version refuses,
+ * drop a field that the newer version has, or depend on anything but the object. The objects are the
+ * same in each run.
  * @param examples objects with an `apiVersion`, which are also varied. They are needed for the
  *   patterns and CEL rules that generated values do not keep.
  * @throws Error with the smallest object for which the conversions fail

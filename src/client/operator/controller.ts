@@ -26,7 +26,7 @@ import { type LoopOptions, type Outcome, WorkQueue } from "../workqueue.ts";
 import { type CacheLimits, finalizerOf, type Operator, type Tools } from "./definition.ts";
 import { Finalizer } from "./finalizer.ts";
 import { forgottenFieldsOf } from "./forgotten-fields.ts";
-import { standInOf, standInProblemOf } from "./layout.ts";
+import { checkNotStandIn } from "./layout.ts";
 import type { ControllerMetrics, ReconcileResult } from "./metrics.ts";
 import { missingPermissionOf } from "./permissions.ts";
 import { RetiredVersions } from "./retired-versions.ts";
@@ -299,7 +299,6 @@ export class Controller<T extends KubeObject> {
     const hasLostFinalizer = this.#finalizer?.isOn(before) && !this.#finalizer.isOn(after);
     return (
       hasLostFinalizer ||
-      standInOf(before) !== standInOf(after) ||
       generation !== before.metadata.generation ||
       this.#isManaged(before) !== this.#isManaged(after)
     );
@@ -309,10 +308,7 @@ export class Controller<T extends KubeObject> {
     let object = this.#objects.lister.get(key);
     if (!object || this.#leading.aborted) return;
     try {
-      const standIn = versionsOf(this.#operator.of).length > 1 && standInOf(object);
-      // A write would store it, if the webhook that refuses this were missing.
-      if (standIn && !(standIn === "ReadOnly" && object.metadata.deletionTimestamp))
-        throw new Error(standInProblemOf(object));
+      if (versionsOf(this.#operator.of).length > 1) checkNotStandIn(object);
       if (this.#retiredVersions.concerns(object))
         object = await this.#retiredVersions.migrate(object);
       const outcome = await this.#reconcileOrFinalize(key, object);

@@ -8,7 +8,6 @@ import {
   type Any,
   KEPT,
   names,
-  number,
   objectOf,
   same,
   sites,
@@ -98,41 +97,80 @@ test.each([
   [
     "an up that depends on the time",
     versioned(note, note, () => ({ note: `${calls++}` }), same),
-    /v2 object \{"spec":\{\}\}: converting it twice/,
+    /v1 object \{"spec":\{\}\}: converting it twice/,
   ],
   [
     "a round trip that changes a field",
     withFunctions(note, noteAndOwn, changedBy(KEPT), same),
-    /reading it as v1 and writing it back changes spec\.note$/,
+    /reading it as example.com\/v1 and writing it back changes spec\.note$/,
   ],
   [
-    "an edit that is not read back",
-    withFunctions(noteAndOwn, note, same, changedBy("operator.kubun.dev/v1")),
-    /after the edit \{.*"own".* as v1, spec\.note is not read back$/,
-  ],
-  [
-    "an edit that up refuses",
+    "a value that up refuses",
     versioned(
       z.object({ own: z.boolean() }),
       z.object({}),
       failIf(({ own }) => own),
       () => ({ own: false }),
     ),
-    /v2 object.*the edit \{"spec":\{"own":true\}.* fails: cannot convert/,
+    /v1 object \{"spec":\{"own":true\}\}: cannot convert/,
   ],
 ])("checkConversions finds %s", async (_, of, message) => {
   await expect(checkConversions(of)).rejects.toThrow(message);
 });
 
-test("checkConversions accepts that an edit which would expose a hidden item is refused", async () => {
-  await checkConversions(
-    versioned(
-      z.object({ port: number }),
-      ports,
-      ({ port }) => ({ ports: port === undefined ? [] : [port] }),
-      (spec) => ({ port: spec.ports[0] }),
-    ),
-  );
+const strings = z.array(z.string());
+const set = strings.meta({ "x-kubernetes-list-type": "set" });
+const map = z.record(z.string(), z.string());
+const deep = (field: Any): Any =>
+  Array(7)
+    .fill(0)
+    .reduce((inner) => z.array(z.object({ other: text, inner })).optional(), field);
+
+const bounded: [string, Any, Any][] = [
+  ["a length", z.string(), z.string().max(63)],
+  ["a large length", z.string(), z.string().max(1_048_576)],
+  ["a length that is one less", z.string().max(254), z.string().max(253)],
+  ["a least length", z.string().min(40), z.string().min(41)],
+  ["the length of a URL", z.url(), z.url().max(2000)],
+  ["the length of an address", z.email(), z.email().max(60)],
+  ["a maximum", z.int(), z.int().max(86_400_000)],
+  ["a minimum", z.int(), z.int().min(-5000)],
+  ["an exclusive bound", z.number().lte(7000.5), z.number().lt(7000.5)],
+  ["32 bits", z.int(), z.int32()],
+  ["whole numbers", z.number().min(100).max(200), z.int().min(100).max(200)],
+  ["a count", strings, strings.max(64)],
+  ["a least count", strings.min(10), strings.min(11)],
+  ["the count of a set", set, set.max(64)],
+  ["the size of a map", map, map.meta({ maxProperties: 64 })],
+  ["the length of a map's values", map, z.record(z.string(), z.string().max(4096))],
+  ["an enum", z.enum([..."abcdefghijklmnopqrstuvwxyz"]), z.enum([..."abcdefghijklmnopqrstuvwxy"])],
+  ["null", z.string().nullable(), z.string()],
+  ["a deep length", deep(z.string()), deep(z.string().max(63))],
+];
+
+test.each(bounded)(
+  "checkConversions tries both sides of %s, in a renamed field",
+  async (_, wide, narrow) => {
+    const check = (first: Any, second: Any) =>
+      checkConversions(
+        versioned(
+          z.object({ a: first }),
+          z.object({ b: second }),
+          ({ a }) => ({ b: a }),
+          ({ b }) => ({ a: b }),
+        ),
+      );
+    await expect(check(wide, narrow)).rejects.toThrow(/v2 does not allow the result: .*spec\.b/);
+    await expect(check(narrow, wide)).rejects.toThrow(/v1 does not allow the result: .*spec\.a/);
+    await check(narrow, narrow);
+  },
+);
+
+test("checkConversions stretches an example to the bounds of a pattern", async () => {
+  const id = z.string().regex(/^id-\d+$/);
+  const of = versioned(z.object({ id }), z.object({ id: id.max(30) }), same, same);
+  const examples = [V1, V2].map((version) => objectOf(version, { id: "id-1" }));
+  await expect(checkConversions(of, examples)).rejects.toThrow("spec.id: Too long");
 });
 
 test("checkConversions reports the smallest valid object that fails", async () => {
@@ -175,7 +213,7 @@ test("checkConversions varies the examples, and generates objects beside them", 
   );
 });
 
-test("checkConversions tries the same, varied, valid objects in each run, and edits them", async () => {
+test("checkConversions tries the same, varied, valid objects in each run", async () => {
   const spec = z
     .object({ port: z.int().min(1).max(9), note: text })
     .meta({ "x-kubernetes-validations": [{ rule: "self.port != 2" }] });

@@ -1,13 +1,12 @@
 import { expect, test } from "bun:test";
 import * as z from "zod";
 import { MAX_ANNOTATIONS_BYTES } from "../../api/validation/meta.ts";
+import { setLogWriter } from "../../platform/log.ts";
 import { customResource } from "../custom-resource.ts";
 import type { Collection } from "../resources.ts";
-import { applyProblemOf } from "./applied.ts";
 import { convertedTo } from "./conversion.ts";
-import { conversionWebhook } from "./conversion-webhook.ts";
-import { sizeOf } from "./losses.ts";
-import { lossProblemOf } from "./protection.ts";
+import { ConversionWebhook } from "./conversion-webhook.ts";
+import { settled, writeProblemOf } from "./protection.ts";
 import {
   type Any,
   deletionTimestamp,
@@ -15,6 +14,7 @@ import {
   KEPT,
   LABEL,
   large,
+  memoryClient,
   names,
   number,
   objectOf,
@@ -33,16 +33,100 @@ import {
 /** The v2 spec, after a client of v1 has replaced the spec that it saw. */
 function afterEdit(of: Collection, before: object, edited: object): unknown {
   const view = convertedTo(of, objectOf(V2, before), V1);
-  return convertedTo(of, { ...view, spec: edited }, V2).spec;
+  return convertedTo(of, { ...view, spec: edited }, V2, true).spec;
 }
 
 const empty = () => ({});
 const listeners = [{ port: 80, name: "http" }, { port: 443 }];
 
-test("an edit of a list's first item keeps its hidden fields, and the other items", () => {
-  expect(afterEdit(sites, { listeners }, { port: 81 })).toEqual({
-    listeners: [{ port: 81, name: "http" }, { port: 443 }],
+test("an edit of a list's first item keeps the other items, unless that item has hidden fields", () => {
+  expect(afterEdit(sites, { listeners: listeners.toReversed() }, { port: 81 })).toEqual({
+    listeners: [{ port: 81 }, { port: 80, name: "http" }],
   });
+  expect(() => afterEdit(sites, { listeners }, { port: 81 })).toThrow("part of spec.listeners");
+});
+
+/** v1 lacks the users' roles, and the users that are robots. */
+function usersOf(meta: Any): Any {
+  const user = z.object({ name: z.string(), mail: text, home: z.object({ dir: text }).optional() });
+  const newer = user.extend({
+    role: text,
+    robot: z.boolean().optional(),
+    home: z.object({ dir: text, quota: number }).optional(),
+  });
+  return versioned(
+    z.object({ users: z.array(user).meta(meta) }),
+    z.object({ users: z.array(newer).meta(meta) }),
+    same,
+    ({ users }) => ({ users: users.filter(({ robot }: Any) => !robot) }),
+  );
+}
+const keyed = { "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"] };
+const [ann, bob, eve] = ["ann", "bob", "eve"].map((name) => ({ name }));
+const admin = { ...ann, role: "admin" };
+const robot = { name: "ci", robot: true };
+const mail = { mail: "a" };
+
+test.each<[string, object, Any[], Any[], Any[] | undefined]>([
+  ["appends an item", {}, [admin, bob], [ann, bob, eve], [admin, bob, eve]],
+  ["inserts an item", {}, [admin, bob], [eve, ann, bob], [eve, admin, bob]],
+  ["moves an item", {}, [admin, bob], [bob, ann], [bob, admin]],
+  ["removes an item with its hidden field", {}, [admin, bob], [bob], [bob]],
+  ["replaces an item without one", {}, [admin, bob], [ann, eve], [admin, eve]],
+  ["changes an item after a hidden one", {}, [robot, bob], [eve], [robot, eve]],
+  ["removes all that it sees", {}, [admin, robot], [], [robot]],
+  ["replaces an item that has a hidden field", {}, [admin, bob], [eve, bob], undefined],
+  ["changes such an item", {}, [admin], [{ ...ann, ...mail }], undefined],
+  ["removes one of two that look the same", {}, [ann, admin], [ann], undefined],
+  ["appends to two that look the same", {}, [ann, admin], [ann, ann, eve], [ann, admin, eve]],
+  [
+    "changes and moves an item with a key",
+    keyed,
+    [robot, admin, bob],
+    [bob, { ...ann, ...mail }],
+    [robot, bob, { ...admin, ...mail }],
+  ],
+  ["changes the key of such an item", keyed, [admin], [eve], undefined],
+  ["removes an object of such an item", keyed, [{ ...ann, home: { quota: 1 } }], [ann], undefined],
+])("an edit that %s is merged, or refused", (_, meta, before, users, after) => {
+  const edit = () => afterEdit(usersOf(meta), { users: before }, { users });
+  if (after) expect(edit()).toEqual({ users: after });
+  else expect(edit).toThrow(/hidden part of spec\.users.*; make the change as v2$/);
+});
+
+test("an item to which a round trip only adds a default has no hidden field", () => {
+  const listOf = (protocol: Any) =>
+    z.object({ ports: z.array(z.object({ port: z.int(), protocol })) });
+  const of = versioned(listOf(z.string().default("TCP")), listOf(text), same, same);
+  const ports = [{ port: 81, protocol: "UDP" }];
+  expect(afterEdit(of, { ports: [{ port: 80 }] }, { ports })).toEqual({ ports });
+});
+
+test("the writer of a status replaces a list that has hidden fields", () => {
+  const statusOf = (more: object) =>
+    z.object({ nodes: z.array(z.object({ name: z.string(), ...more })), ...more });
+  const spec = z.object({});
+  const of = customResource({ ...names, version: "v1", spec, status: statusOf({ legacy: text }) });
+  const previous = { of, up: same, down: same };
+  const current = customResource({ ...names, version: "v2", spec, status: statusOf({}), previous });
+  const status = { legacy: "a", nodes: [{ name: "a", legacy: "b" }] };
+  const old = convertedTo(current, { ...objectOf(V1, {}), status }, V2);
+  const nodes = [{ name: "b" }, { name: "c" }];
+  const object = { ...old, status: { nodes } };
+  expect(writeProblemOf(current, { object, old })).toBeUndefined();
+  expect(convertedTo(current, object, V1).status).toEqual({ legacy: "a", nodes });
+});
+
+test("an entry of a map takes its hidden fields along", () => {
+  const of = versioned(
+    z.object({ users: z.record(z.string(), z.object({})).optional() }),
+    z.object({ users: z.record(z.string(), z.object({ role: text })).optional() }),
+    same,
+    same,
+  );
+  const users = { ann: { role: "a" }, bob: { role: "b" } };
+  expect(afterEdit(of, { users }, { users: { bob: {} } })).toEqual({ users: { bob: users.bob } });
+  expect(afterEdit(of, { users }, {})).toEqual({});
 });
 
 test("an edit that would bring a hidden item into view is refused", () => {
@@ -52,8 +136,10 @@ test("an edit that would bring a hidden item into view is refused", () => {
   expect(afterEdit(sites, { listeners: listeners.slice(0, 1) }, {})).toEqual({});
 });
 
-test("hidden fields outlast their parent only if they are valid without it", () => {
-  expect(afterEdit(sites, { tls: { secret: "a", version: "1.3" } }, {})).toEqual({});
+test("hidden fields outlast the visible ones beside them, or the edit is refused", () => {
+  expect(() => afterEdit(sites, { tls: { secret: "a", version: "1.3" } }, {})).toThrow(
+    "spec.tls.secret: Required",
+  );
   const network = z.object({ port: number, mtu: number }).optional();
   const of = versioned(
     z.object({ port: number }),
@@ -66,32 +152,24 @@ test("hidden fields outlast their parent only if they are valid without it", () 
   });
 });
 
-test("an edit wins over the value that it saw, and is refused if a CEL rule forbids the rest", () => {
-  const range = z.object({ min: z.int(), max: z.int(), bytes: z.int() });
+test("an edit wins only over the value that it saw, and is refused if a CEL rule forbids the rest", () => {
   const rules = { "x-kubernetes-validations": [{ rule: "self.min <= self.max" }] };
   const of = versioned(
-    z.object({ items: z.array(z.object({ size: z.int(), kb: z.int() })) }),
-    z.object({ items: z.array(range.meta(rules)) }),
-    ({ items }) => ({
-      items: items.map(({ size, kb }: Any) => ({ min: size, max: size, bytes: kb * 1000 })),
-    }),
-    ({ items }) => ({
-      items: items.map(({ min, bytes }: Any) => ({ size: min, kb: Math.floor(bytes / 1000) })),
-    }),
+    z.object({ size: z.int(), kb: z.int() }),
+    z.object({ min: z.int(), max: z.int(), bytes: z.int() }).meta(rules),
+    ({ size, kb }) => ({ min: size, max: size, bytes: kb * 1000 }),
+    ({ min, bytes }) => ({ size: min, kb: Math.floor(bytes / 1000) }),
   );
-  const before = { items: [{ min: 1, max: 5, bytes: 1500 }] };
-  expect(afterEdit(of, before, { items: [{ size: 2, kb: 2 }] })).toEqual({
-    items: [{ min: 2, max: 5, bytes: 2000 }],
-  });
-  expect(() => afterEdit(of, before, { items: [{ size: 9, kb: 1 }] })).toThrow(
-    "self.min <= self.max",
-  );
+  const before = { min: 1, max: 5, bytes: 1500 };
+  expect(afterEdit(of, before, { size: 2, kb: 2 })).toEqual({ min: 2, max: 5, bytes: 2000 });
+  expect(afterEdit(of, before, { size: 2, kb: 1 })).toEqual({ min: 2, max: 5, bytes: 1500 });
+  expect(() => afterEdit(of, before, { size: 9, kb: 1 })).toThrow("self.min <= self.max");
 });
 
-test("a list keeps its order through a version that has a map", () => {
+test("a list with keys keeps its order through a version that has a map", () => {
   const of = versioned(
     z.object({ env: z.record(z.string(), z.string()) }),
-    z.object({ env: z.array(z.object({ name: z.string(), value: z.string() })) }),
+    z.object({ env: z.array(z.object({ name: z.string(), value: z.string() })).meta(keyed) }),
     ({ env }) => ({ env: Object.entries(env).map(([name, value]) => ({ name, value })) }),
     ({ env }) => ({ env: Object.fromEntries(env.map(({ name, value }: Any) => [name, value])) }),
   );
@@ -122,6 +200,32 @@ test("an object with an annotation for each field, as 0.10.0 wrote them, convert
   expect(metadata.annotations).toBeUndefined();
 });
 
+test("an object with the annotations of 0.11.0 converts, also with an edit that it has not merged", () => {
+  const annotations = {
+    [KEPT]:
+      '[{"isDropped":true,"path":["spec","env"],"value":{"a":"1"}},{"path":["spec","listeners"],"value":[{"name":"http","port":80},{"port":443}]}]',
+    [`${KEPT}.witnesses`]: "",
+    [`${KEPT}.1b2c3d`]: "",
+  };
+  const spec = { env: { a: "1" }, listeners };
+  expect(convertedTo(sites, objectOf(V1, { port: 80 }, { annotations }), V2)).toEqual(
+    objectOf(V2, spec),
+  );
+  expect(convertedTo(sites, objectOf(V1, { port: 81 }, { annotations }), V2).spec).toEqual({
+    ...spec,
+    listeners: [{ port: 81, name: "http" }, { port: 443 }],
+  });
+  // An image of 0.11.0 reads this after a rollback.
+  expect(convertedTo(sites, objectOf(V2, spec), V1).metadata.annotations).toEqual({
+    [KEPT]: annotations[KEPT],
+  });
+});
+
+test("a stored stand-in of 0.11.0 is not taken for the object", () => {
+  const object = objectOf(V1, {}, { labels: { [LABEL]: "Failed" }, deletionTimestamp });
+  expect(() => convertedTo(sites, object, V2)).toThrow("finish its deletion");
+});
+
 test("a status that the conversions leave out keeps the fields that fit, and the others return", () => {
   const spec = z.object({});
   const of = customResource({
@@ -149,71 +253,13 @@ const envOf = (count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`key${i}`, "value"]));
 const applied = { managedFields: [{ operation: "Apply", apiVersion: V2 }] };
 
-/** What server-side apply converts back, after it has removed the annotations that `after` lacks. */
-function afterRemoval(
-  before: object,
-  after: object,
-  prunedMetadata: object = applied,
-  of = sites,
-): unknown {
-  const merged = convertedTo(of, objectOf(V2, before, applied), V1);
-  const pruned = convertedTo(of, objectOf(V2, after, prunedMetadata), V1);
-  const kept = Object.entries(merged.metadata.annotations!).filter(
-    ([key]) => key in pruned.metadata.annotations!,
-  );
-  return convertedTo(of, objectOf(V1, {}, { annotations: Object.fromEntries(kept) }), V2).spec;
-}
-
-test("server-side apply removes one hidden field, or is refused if there are too many", () => {
-  expect(afterRemoval({ env: envOf(3000) }, { env: envOf(2999) })).toEqual({ env: envOf(2999) });
-  expect(afterRemoval({ env: envOf(2) }, { env: envOf(1) }, { uid: undefined })).toEqual({
-    env: envOf(1),
-  });
-  expect(afterRemoval({ env: envOf(8000) }, { env: envOf(8000) })).toEqual({ env: envOf(8000) });
-  expect(() => afterRemoval({ env: envOf(8000) }, { env: envOf(7999) })).toThrow("use a patch");
-});
-
-test("no default takes the place of a hidden field that server-side apply has dropped", () => {
-  const mode = z.string().default("standard");
-  const of = versioned(z.object({}), z.object({ a: mode, b: mode }), empty, empty);
-  for (const b of ["standard", "fast"])
-    expect(afterRemoval({ a: "fast", b }, { b }, applied, of)).toEqual({ b });
-});
-
-test("an apply is refused if it has lost a field or an item that its manager still has", () => {
-  const fields = {
-    "f:ports": { 'k:{"port":80,"protocol":"TCP"}': { ".": {}, "f:name": {} } },
-    "f:tags": { 'v:"a"': {} },
-  };
-  const port = { protocol: "TCP", port: 80 };
-  const before = { ports: [{ port: 53 }, { ...port, name: "http" }], tags: ["b", "a"], other: 1 };
-  const problemOf = (spec: object, entry = {}, part: "spec" | "status" = "spec") => {
-    const managedFields = [
-      { operation: "Apply", apiVersion: V2, fieldsV1: { "f:spec": fields }, ...entry },
-    ];
-    return applyProblemOf(
-      { object: objectOf(V2, spec, { managedFields }), old: objectOf(V2, before) },
-      part,
-    );
-  };
-  expect(problemOf({ ports: [{ ...port, name: "web" }], tags: ["a"] })).toBeUndefined();
-  expect(problemOf({ ...before, ports: [port] })).toContain(
-    'spec.ports.{"port":80,"protocol":"TCP"}.name,',
-  );
-  expect(problemOf({ ...before, tags: ["b"] })).toContain('spec.tags."a",');
-  expect(problemOf({})).toContain("spec.ports,");
-  for (const entry of [{ operation: "Update" }, { apiVersion: V1 }])
-    expect(problemOf({}, entry)).toBeUndefined();
-  expect(problemOf({}, {}, "status")).toBeUndefined();
-});
-
 test.each([
   ["[", "is damaged"],
   [[{ path: ["metadata", "name"], value: "b" }], "is damaged"],
   [[{ path: ["spec", "env"], value: { a: 1 } }], "spec.env.a"],
   [[{ path: ["spec", "tls"], value: { version: "1" } }], "spec.tls.secret"],
 ])("a write with the annotation %j is refused", (losses, problem) => {
-  expect(lossProblemOf(sites, { object: withKept(losses), old: undefined })).toContain(problem);
+  expect(writeProblemOf(sites, { object: withKept(losses), old: undefined })).toContain(problem);
 });
 
 test("an annotation sets neither a prototype nor a status", () => {
@@ -225,75 +271,82 @@ test("an annotation sets neither a prototype nor a status", () => {
   expect({}).not.toHaveProperty("polluted");
   const object = { ...withKept(losses), status: {} };
   const old = { ...objectOf(V1, {}), status: {} };
-  expect(lossProblemOf(sites, { object, old })).toContain("cannot change status.url");
+  expect(writeProblemOf(sites, { object, old })).toContain("cannot change status.url");
   expect(
-    lossProblemOf(sites, { object: { ...object, spec: { port: 1 } }, old: object }),
+    writeProblemOf(sites, { object: { ...object, spec: { port: 1 } }, old: object }),
   ).toBeUndefined();
 });
 
 async function review(objects: object[], desiredAPIVersion: string): Promise<Any> {
-  const failures: string[] = [];
-  const webhook = conversionWebhook(sites, (_, { message }) => failures.push(message));
-  const { response }: Any = await webhook({ request: { uid: "1", desiredAPIVersion, objects } });
-  return { ...response, failures };
+  using _ = { [Symbol.dispose]: setLogWriter(() => {}) };
+  const webhook = new ConversionWebhook(memoryClient().client, sites);
+  const { response }: Any = await webhook.answer({
+    request: { uid: "1", desiredAPIVersion, objects },
+  });
+  await webhook.stop();
+  return response;
 }
 
-test("objects that cannot be converted get stand-ins, which cannot be written", async () => {
-  const { convertedObjects, failures } = await review(
-    [large, unfit, objectOf(V1, { port: 2 })],
-    V2,
-  );
-  expect(convertedObjects.map(({ unconverted: _, ...rest }: Any) => rest)).toEqual([
-    objectOf(V2, { listeners: [{ port: 1 }] }, { labels: { [LABEL]: "ReadOnly" } }),
-    objectOf(V2, {}, { labels: { [LABEL]: "Failed" } }),
+test("a review fails if any object cannot be converted, and names each", async () => {
+  const plain = objectOf(V1, { port: 2 });
+  expect((await review([plain], V2)).convertedObjects).toEqual([
     objectOf(V2, { listeners: [{ port: 2 }] }),
   ]);
-  expect(failures).toEqual([
-    expect.stringContaining("as v1 to shrink spec.layout"),
-    expect.stringContaining("65535"),
-  ]);
-  const [standIn] = convertedObjects;
-  for (const object of [standIn, withMetadata(standIn, { labels: {} })])
-    expect(lossProblemOf(sites, { object, old: standIn })).toContain("cannot be converted");
-  const deleted = withMetadata(standIn, { deletionTimestamp });
-  expect(lossProblemOf(sites, { object: deleted, old: deleted })).toBeUndefined();
+  const message = expect.stringMatching(/^cannot convert a .*65535.*2 fail: also b$/);
+  expect(await review([plain, unfit, withMetadata(large, { name: "b" })], V2)).toEqual({
+    uid: "1",
+    result: { status: "Failure", message },
+  });
 });
 
-test.each([
-  ["ReadOnly", large],
-  ["Failed", unfit],
-])("a %s stand-in converts back to its original, but not within an apply", async (_, object) => {
-  const stored = withMetadata(object, { resourceVersion: "1", labels: { a: "b" } });
-  const [standIn] = (await review([stored], V2)).convertedObjects;
-  for (const change of [{ deletionTimestamp }, { resourceVersion: "2" }])
-    expect((await review([withMetadata(standIn, change)], V1)).convertedObjects).toEqual([
-      withMetadata(stored, change),
-    ]);
-  const pruned = withMetadata(standIn, { uid: undefined, resourceVersion: undefined });
-  for (const refused of [standIn, pruned, { ...standIn, unconverted: undefined }])
-    expect((await review([refused], V1)).result.message).toContain("cannot be converted");
-});
-
-test("a deleted object that does not fit the storage version can still get a status", () => {
-  const problemOf = (env: object, metadata: object) => {
-    const old = objectOf(V2, { env }, metadata);
-    const object = { ...objectOf(V2, { env: huge.spec.env }, metadata), status: { url: "a" } };
-    return lossProblemOf(sitesStoredAs("v1"), { object, old });
-  };
-  expect(problemOf(huge.spec.env, { deletionTimestamp })).toBeUndefined();
-  expect(problemOf(huge.spec.env, {})).toContain("the limit is");
-  expect(problemOf({}, { deletionTimestamp })).toContain("the limit is");
-});
-
-test("a write must convert to the storage version and to the newest", () => {
-  const problemsIn = (version: string, old?: Any) =>
-    [large, unfit, huge].map((object) =>
-      Boolean(lossProblemOf(sitesStoredAs(version), { object, old: old && object })),
+test.each(["v1", "v2"])("stored as %s, a write must convert to every served version", (version) => {
+  for (const object of [large, unfit, huge])
+    expect(writeProblemOf(sitesStoredAs(version), { object, old: undefined })).toStartWith(
+      "cannot convert a to",
     );
-  expect(problemsIn("v1")).toEqual([true, true, true]);
-  expect(problemsIn("v2")).toEqual([true, true, false]);
-  // A stored object can still lose its finalizers.
-  expect(problemsIn("v1", true)).toEqual([false, false, true]);
+});
+
+/** v2 adds the tier "vault". */
+const tiers = (down: (spec: Any) => Any, previous: object = {}): Any =>
+  customResource({
+    ...names,
+    version: "v2",
+    spec: z.object({ tier: z.enum(["public", "private", "vault"]) }),
+    previous: {
+      of: customResource({
+        ...names,
+        version: "v1",
+        spec: z.object({ tier: z.enum(["public", "private"]) }),
+      }),
+      up: same,
+      down: ({ spec }: Any) => ({ spec: down(spec) }),
+      ...previous,
+    } as Any,
+  });
+const vault = objectOf(V2, { tier: "vault" });
+const mapsVault = ({ tier }: Any) => ({ tier: tier === "vault" ? "private" : tier });
+
+test("a new value is refused until down maps it, or the old version is neither served nor stored", () => {
+  const problemOf = (of: Any) => writeProblemOf(of, { object: vault, old: undefined });
+  for (const previous of [{}, { served: false, storage: true }])
+    expect(problemOf(tiers(same, previous))).toMatch(
+      /spec\.tier: Unsupported value: "vault".*make down map it to v1, or stop serving and storing v1$/,
+    );
+  expect(problemOf(tiers(mapsVault))).toBeUndefined();
+  expect(problemOf(tiers(same, { served: false }))).toBeUndefined();
+  // Server-side apply asks for this while the object has a manager of v1.
+  expect(convertedTo(tiers(same, { served: false }), vault, V1).spec).toEqual(vault.spec);
+});
+
+test("a value that an edit has replaced does not return with a later edit", () => {
+  const of = tiers(mapsVault, { storage: true });
+  const edit = (old: Any, tier: string): Any =>
+    settled(of, { object: { ...old, spec: { tier } }, old });
+  const stored = convertedTo(of, vault, V1);
+  expect(convertedTo(of, edit(stored, "private"), V2).spec).toEqual({ tier: "vault" });
+  expect(convertedTo(of, edit(edit(stored, "public"), "private"), V2).spec).toEqual({
+    tier: "private",
+  });
 });
 
 test("the hidden entries of a map stay if a client leaves out the map that it sees as empty", () => {
@@ -362,17 +415,12 @@ test("an object passes through each version between two, and keeps the fields of
   expect(convertedTo(of, edited, V3).spec).toEqual({ c: 50, third: "y" });
 });
 
-test("a version that the operator lacks fails the whole review, and gets no stand-in", async () => {
-  const unknown = "example.com/v9";
-  for (const [from, to] of [
-    [unknown, V2],
-    [V1, unknown],
-  ] as const)
-    expect(await review([objectOf(from, {})], to)).toEqual({
-      uid: "1",
-      result: { status: "Failure", message: expect.stringContaining(`does not know ${unknown}`) },
-      failures: [expect.stringContaining(unknown)],
-    });
+test.each([
+  ["example.com/v9", V2],
+  [V1, "example.com/v9"],
+])("a review from %s to %s fails for the version that the operator lacks", async (from, to) => {
+  const { result } = await review([objectOf(from, {})], to);
+  expect(result.message).toContain("does not know example.com/v9");
 });
 
 test("up gets a copy of the object in its own version, and down one in the next", () => {
@@ -402,7 +450,7 @@ test.each([
   const { message } = failureOf(withFunctions(up, same), objectOf(V1, {}), V2);
   expect(message).toStartWith(`cannot convert a to ${V2}: `);
   expect(message).toContain(reason);
-  expect(message).toEndWith("deploy an image whose up and down accept this object");
+  expect(message).toEndWith("change the object as v1, or make up map it to v2");
 });
 
 test("a refused edit names its cause and the version in which to make it", () => {
@@ -446,16 +494,18 @@ const hosts = (up: (spec: Any) => Any): Any =>
     ({ url, number, note }) => ({ host: url.slice(2), port: number, note }),
   );
 
-test("an object that apply has stripped of a required field gets no placeholder and no default", () => {
+test("an object that apply has stripped of a required field gets no value for it, and no default", () => {
   const of = hosts(({ host, port }) => ({ url: `//${host.trim()}`, number: port }));
   expect(convertedTo(of, objectOf(V1, { port: 1 }), V2).spec).toEqual({ number: 1 });
   expect(convertedTo(of, objectOf(V1, {}), V2).spec).toBeUndefined();
 });
 
-test("if up refuses a placeholder, the fields that both versions have remain", () => {
+test("an up that needs a missing field fails, unless an apply may have stripped it", () => {
   const of = hosts(({ host }) => ({ url: new URL(host).href }));
-  expect(convertedTo(of, objectOf(V1, { port: 1, note: "n" }), V2).spec).toEqual({ note: "n" });
-  expect(failureOf(of, objectOf(V1, { host: "x" }), V2).message).toContain("cannot convert");
+  const spec = { port: 1, note: "n" };
+  expect(convertedTo(of, objectOf(V1, spec, applied), V2).spec).toEqual({ note: "n" });
+  for (const object of [objectOf(V1, spec), objectOf(V1, { host: "x" }, applied)])
+    expect(failureOf(of, object, V2).message).toContain("cannot convert");
 });
 
 test("a null that apply has left converts as an empty list or object", () => {
@@ -492,12 +542,12 @@ test("hidden items stay if a client leaves out a list that it sees as empty, als
     mapped((ports) => ports.filter(({ udp }) => !udp).map(({ port }) => port)),
   );
   const ports = [{ port: 53, udp: true }];
-  expect(afterEdit(of, { groups: [{ id: 1, ports }] }, { groups: [{ id: 2 }] })).toEqual({
-    groups: [{ id: 2, ports }],
+  expect(afterEdit(of, { groups: [{ id: 1, ports }] }, { groups: [{ id: 1 }] })).toEqual({
+    groups: [{ id: 1, ports }],
   });
 });
 
-test("an empty object is a value, so its hidden fields do not bring it back", () => {
+test("the removal of an object that has hidden fields is refused, but a read leaves them out", () => {
   const of = versioned(
     z.object({ tls: z.object({}).optional() }),
     z.object({ tls: z.object({ version: text }).optional() }),
@@ -507,17 +557,21 @@ test("an empty object is a value, so its hidden fields do not bring it back", ()
   expect(afterEdit(of, { tls: { version: "1.3" } }, { tls: {} })).toEqual({
     tls: { version: "1.3" },
   });
-  expect(afterEdit(of, { tls: { version: "1.3" } }, {})).toEqual({});
+  expect(() => afterEdit(of, { tls: { version: "1.3" } }, {})).toThrow("spec.tls.version");
+  const view = convertedTo(of, objectOf(V2, { tls: { version: "1.3" } }), V1);
+  expect(convertedTo(of, { ...view, spec: {} }, V2).spec).toEqual({});
 });
 
-test("a hidden field goes with its parent if down refuses it alone", () => {
+test("an edit is refused if down cannot take the hidden fields that remain", () => {
   const of = versioned(
     z.object({ host: text }),
     z.object({ server: z.object({ host: text, mtu: number }).optional() }),
     ({ host }) => ({ server: host && { host } }),
     ({ server }) => ({ host: server?.host.trim() }),
   );
-  expect(afterEdit(of, { server: { host: "a", mtu: 1 } }, {})).toEqual({});
+  expect(() => afterEdit(of, { server: { host: "a", mtu: 1 } }, {})).toThrow(
+    "make the change as v2",
+  );
 });
 
 test("an edit that up normalizes keeps the hidden fields, and is read back as it was written", () => {
@@ -539,24 +593,14 @@ test("a user's annotations stay, and those of the object's own version are repla
   expect(convertedTo(sites, object, V1).metadata.annotations).toEqual({ team: "blue" });
 });
 
-test.each<[string, object, boolean]>([
-  ["has no managers", {}, false],
-  [
-    "is applied in the other version",
-    { managedFields: [{ operation: "Apply", apiVersion: V1 }] },
-    false,
-  ],
-  ["is only updated", { managedFields: [{ operation: "Update", apiVersion: V2 }] }, false],
-  ["is new, and only updated", { uid: undefined, managedFields: [{ operation: "Update" }] }, false],
-  ["is applied by one of its managers", { managedFields: [{}, ...applied.managedFields] }, true],
-])("an object that %s has one annotation, or one for each hidden field", (_, metadata, isEach) => {
-  const view = convertedTo(sites, objectOf(V2, { env: envOf(2) }, metadata), V1);
-  expect(Object.keys(view.metadata.annotations!).length > 1).toBe(isEach);
+test("an applied object has one annotation, too", () => {
+  const view = convertedTo(sites, objectOf(V2, { env: envOf(2), listeners }, applied), V1);
+  expect(Object.keys(view.metadata.annotations!)).toEqual([KEPT]);
 });
 
 const paddedTo = (size: number, spec: object, metadata: object = {}): Any => {
   const kept = convertedTo(sites, objectOf(V2, spec, metadata), V1).metadata.annotations ?? {};
-  const annotations = { a: "x".repeat(size - sizeOf(kept) - 1) };
+  const annotations = { a: "x".repeat(size - Object.entries(kept).flat().join("").length - 1) };
   return objectOf(V2, spec, { ...metadata, annotations });
 };
 
@@ -564,97 +608,9 @@ test("the kept fields may fill the annotations to the last byte", () => {
   const spec = { env: envOf(9), listeners, tls: { secret: "a", version: "1" } };
   expect(failureOf(sites, paddedTo(MAX_ANNOTATIONS_BYTES, spec), V1)).toBeUndefined();
   const object = paddedTo(MAX_ANNOTATIONS_BYTES + 1, spec);
-  const { message, readable } = failureOf(sites, object, V1);
-  expect(message).toEndWith(
-    "262145 bytes, and the limit is 262144; patch it as v2 to shrink spec.env",
+  expect(failureOf(sites, object, V1).message).toContain(
+    "262145 bytes of annotations, and the limit is 262144",
   );
-  expect(readable).toEqual(objectOf(V1, { port: 80, secret: "a" }, object.metadata));
-});
-
-test("an object without hidden fields converts whatever the size of its annotations", () => {
-  expect(failureOf(sites, paddedTo(MAX_ANNOTATIONS_BYTES + 1, {}), V1)).toBeUndefined();
-});
-
-test("an applied object converts even if its own annotations leave no room for one for each field", () => {
-  const spec = { env: envOf(20) };
-  const view = convertedTo(sites, paddedTo(MAX_ANNOTATIONS_BYTES + 1, spec, applied), V1);
-  expect(convertedTo(sites, view, V2).spec).toEqual(spec);
-});
-
-const listed = versioned(
-  z.object({}),
-  z.object({
-    ports: z
-      .array(z.object({ port: z.int(), name: text }))
-      .meta({ "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["port"] })
-      .optional(),
-    tags: z.array(z.string()).meta({ "x-kubernetes-list-type": "set" }).optional(),
-    args: z.array(z.string()).optional(),
-  }),
-  empty,
-  empty,
-);
-const lists = {
-  ports: [
-    { port: 1, name: "a" },
-    { port: 2, name: "b" },
-  ],
-  tags: ["a", "b"],
-  args: ["x", "y"],
-};
-
-test.each([
-  ["an item of a keyed list", { ports: [{ port: 2, name: "b" }] }],
-  ["a field of such an item", { ports: [{ port: 1 }, { port: 2, name: "b" }] }],
-  ["an item of a set", { tags: ["b"] }],
-  ["a whole list", { args: undefined }],
-])("server-side apply removes %s that is hidden, and nothing else", (_, change) => {
-  const after = { ...lists, ...change };
-  expect(afterRemoval(lists, after, applied, listed)).toEqual(after);
-});
-
-test("server-side apply removes no item of a hidden atomic list", () => {
-  expect(afterRemoval(lists, { ...lists, args: ["x"] }, applied, listed)).toEqual(lists);
-});
-
-test("no default takes the place of the only hidden field, and the other defaults stay", () => {
-  const mode = z.string().default("standard");
-  const of = versioned(z.object({}), z.object({ a: mode, b: mode }), empty, empty);
-  expect(afterRemoval({ a: "fast", b: "standard" }, {}, applied, of)).toEqual({ b: "standard" });
-  const whole = objectOf(V2, { a: "standard", b: "standard" }, applied);
-  expect(convertedTo(of, whole, V1).metadata.annotations).toBeUndefined();
-});
-
-test("the check of an apply ignores what the object never had, and reads the status for a status", () => {
-  const fields = { ".": {}, "f:a": {}, "f:b": {} };
-  const managedFields = [{ operation: "Apply", apiVersion: V2, fieldsV1: { "f:status": fields } }];
-  const problemOf = (before: object, status: object) =>
-    applyProblemOf(
-      {
-        object: { ...objectOf(V2, {}, { managedFields }), status },
-        old: { ...objectOf(V2, {}), status: before },
-      },
-      "status",
-    );
-  expect(problemOf({ "": 1, a: 1 }, { a: 2 })).toBeUndefined();
-  expect(problemOf({ a: 1, b: 1 }, { a: 2 })).toContain("would lose status.b,");
-});
-
-test("a stand-in has placeholders for the required fields, and its CRD a field for the original", async () => {
-  const spec = z.object({ mode: z.enum(["a", "b"]), note: text });
-  const of = versioned(z.object({}), spec, empty, empty);
-  const request = { uid: "1", desiredAPIVersion: V2, objects: [objectOf(V1, {})] };
-  const { response }: Any = await conversionWebhook(of, () => {})({ request });
-  expect(response.convertedObjects[0].spec).toEqual({ mode: "a" });
-  for (const { schema } of of.crd.spec.versions)
-    expect(schema.openAPIV3Schema.properties.unconverted.type).toBe("string");
-});
-
-test("the stand-in of a deleted object converts back, even without its metadata", async () => {
-  const stored = withMetadata(unfit, { resourceVersion: "1", deletionTimestamp });
-  const [standIn] = (await review([stored], V2)).convertedObjects;
-  const pruned = withMetadata(standIn, { uid: undefined, deletionTimestamp: undefined });
-  expect((await review([pruned], V1)).convertedObjects).toMatchObject([{ spec: unfit.spec }]);
 });
 
 const storedAsV1 = sitesStoredAs("v1");
@@ -672,19 +628,19 @@ const annotated = (annotations: object): Any => withMetadata(plain, { annotation
 const ofV1 = { "operator.kubun.dev/v1": "[" };
 
 test.each<[string, string, Any, Any, string | undefined]>([
-  ["a new stand-in", "v2", labeled, undefined, "cannot be converted"],
-  ["the label of a stand-in", "v2", labeled, plain, "cannot be converted"],
-  ["a finalizer of a stand-in", "v2", finalized(labeled), labeled, "cannot be converted"],
-  [
-    "an edit of a deleted stand-in",
-    "v2",
-    { ...labeled, spec: { port: 1 } },
-    withMetadata(labeled, { deletionTimestamp }),
-    "cannot be converted",
-  ],
+  ["the label of a stand-in", "v2", labeled, plain, LABEL],
   ["an empty label", "v2", withMetadata(plain, { labels: { [LABEL]: "" } }), plain, undefined],
   ["a finalizer of an unfit object", "v1", finalized(unfit), unfit, undefined],
-  ["a label of an unfit object", "v1", withMetadata(unfit, { labels: { a: "b" } }), unfit, "65535"],
+  [
+    "a label of an unfit object",
+    "v1",
+    withMetadata(unfit, { labels: { a: "b" } }),
+    unfit,
+    undefined,
+  ],
+  ["a status of an unfit object", "v1", { ...unfit, status: {} }, unfit, undefined],
+  ["another unfit spec", "v1", { ...unfit, spec: { port: 70_001 } }, unfit, "65535"],
+  ["the repair of an unfit object", "v1", plain, unfit, undefined],
   [
     "a finalizer beside unfit kept fields",
     "v1",
@@ -707,18 +663,18 @@ test.each<[string, string, Any, Any, string | undefined]>([
     "is damaged",
   ],
   [
-    "an edit beside such an annotation",
+    "the removal of such an annotation",
     "v2",
-    objectOf(V2, { env: {} }, { annotations: ofV1 }),
+    objectOf(V2, {}),
     objectOf(V2, {}, { annotations: ofV1 }),
     undefined,
   ],
   [
-    "growth beyond a version that is not needed",
+    "growth beyond the annotations of another version",
     "v2",
-    withMetadata(huge, { annotations: { a: "b" } }),
+    huge,
     objectOf(V2, {}),
-    undefined,
+    "the limit is",
   ],
   ["another kept status", "v2", withStatus(forged("b")), withStatus(forged("a")), "status.url"],
   [
@@ -745,7 +701,7 @@ test.each<[string, string, Any, Any, string | undefined]>([
     undefined,
   ],
 ])("the protection judges %s, stored as %s", (_, storage, object, old, problem) => {
-  expect(lossProblemOf(storage === "v2" ? sites : storedAsV1, { object, old })).toEqual(
+  expect(writeProblemOf(storage === "v2" ? sites : storedAsV1, { object, old })).toEqual(
     problem && expect.stringContaining(problem),
   );
 });

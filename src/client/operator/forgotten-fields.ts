@@ -1,18 +1,16 @@
 // Finds the values that an `up` has dropped although its version has a place for them. They live
 // only in annotations, which nothing reads once the old version is retired.
 import { deepEqual, isObject } from "../../api/equal.ts";
-import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Version, versionsOf } from "../custom-resource.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
 import { convertedTo } from "./conversion.ts";
 import { type Loss, savedLosses, setValueAt, valueAt } from "./losses.ts";
+import { problemsOf, type Schema } from "./schema-fit.ts";
 
 /** Bounds the values that are probed, and the calls of `down` for each: a spec can embed a whole pod. */
 const MAX_PROBES = 50;
-
-type Schema = JSONSchemaProps | undefined;
 
 const memberOf = (schema: Schema, name: string): Schema =>
   (schema?.properties?.[name] ?? schema?.items ?? schema?.additionalProperties) as Schema;
@@ -34,20 +32,12 @@ const fieldsOf = ({ path, value }: Loss): Loss[] =>
       )
     : [{ path, value }];
 
-function accepts(schema: Schema, value: unknown): boolean {
-  if (!schema || (schema.enum && !schema.enum.includes(value))) return false;
-  const isInteger = Number.isInteger(value) || typeof value === "bigint";
-  if (schema["x-kubernetes-int-or-string"]) return isInteger || typeof value === "string";
-  if (typeof value === "number")
-    if (value < (schema.minimum ?? value) || value > (schema.maximum ?? value)) return false;
-  if (typeof value === "string") {
-    // An author may well take an empty string for no value.
-    const { minLength = 1, maxLength = value.length, pattern = "" } = schema;
-    if (value.length < minLength || value.length > maxLength) return false;
-    if (!succeeds(() => new RegExp(pattern, "u").test(value))) return false;
-  }
-  return schema.type === "integer" ? isInteger : schema.type === typeof value;
-}
+/** An author may well take an empty string for no value. */
+const accepts = (schema: Schema, spec: unknown): boolean =>
+  Boolean(schema && (schema.type || schema["x-kubernetes-int-or-string"])) &&
+  spec !== "" &&
+  spec !== null &&
+  problemsOf({ spec }, { type: "object", properties: { spec: schema! } }, true).length === 0;
 
 /** The leaves of `value` that are missing from the same place in `kept`, and would fit there. */
 function missingLeaves(value: unknown, kept: unknown, schema: Schema, path: string[]): string[][] {
@@ -108,7 +98,7 @@ export function forgottenFieldsOf(of: Collection, object: KubeObject): string | 
     const to = versions[i]!;
     let paths: string[][] = [];
     succeeds(() => {
-      const losses = savedLosses(object.metadata.annotations ?? {}, from).flatMap(fieldsOf);
+      const losses = savedLosses(object.metadata.annotations, from).flatMap(fieldsOf);
       if (losses.length === 0) return true;
       const newest = { ...object, apiVersion: `${of.group}/${of.version}` };
       const converted = convertedTo(of, newest, `${of.group}/${to.name}`);

@@ -1,7 +1,7 @@
 // The names, ports and paths on which an operator and its manifests agree.
 import kinds from "../../api/gen/kinds.json" with { type: "json" };
 import type { KubeObject } from "../../api/object.ts";
-import { type CustomResource, versionsOf } from "../custom-resource.ts";
+import { versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
 import type { Installation } from "../installation.ts";
 import { type Collection, keyOf } from "../resources.ts";
@@ -22,22 +22,22 @@ export const REMOVAL_TIMEOUT_SECONDS = 30;
 export const KEY_PREFIX = "operator.kubun.dev/";
 /** Has the operator's name, on the objects that it needs to run. */
 export const INSTALLATION_LABEL = `${KEY_PREFIX}installation`;
-/** On what readers get in place of an object that cannot be converted. */
+
+/** On what an operator of kubun 0.11 has stored in place of an object that it could not convert. */
 export const STAND_IN_LABEL = `${KEY_PREFIX}conversion`;
 
-/** "ReadOnly" has the right spec and status, and "Failed" has neither. */
-export type StandIn = "ReadOnly" | "Failed";
-
-export const standInOf = ({ metadata }: KubeObject): string | undefined =>
-  metadata.labels?.[STAND_IN_LABEL] || undefined;
-
-export const standInProblemOf = (object: KubeObject): string =>
-  `${keyOf(object)} cannot be converted to this version, as its label ${STAND_IN_LABEL} says: see its ConversionFailed Event, and patch it in the version that it was written in`;
+/** @throws Error for such an object, whose values are not its own */
+export function checkNotStandIn(object: KubeObject): void {
+  if (object.metadata.labels?.[STAND_IN_LABEL])
+    throw new Error(
+      `${keyOf(object)} has the label ${STAND_IN_LABEL}, so only an operator of kubun 0.11 can read it: finish its deletion with that operator's manifests, or remove its finalizers`,
+    );
+}
 
 export type Identity = Pick<Installation, "name" | "namespace">;
 /**
- * "protect" refuses the writes that a conversion would damage, "apply" corrects or refuses what
- * server-side apply has made of several versions, and "remove" delays a deletion.
+ * "protect" refuses the objects that a version cannot show, "apply" corrects or refuses an edit
+ * before anything converts it, and "remove" delays a deletion.
  */
 export type Hook = "convert" | "protect" | "apply" | "default" | "validate" | "remove";
 
@@ -49,9 +49,6 @@ export const clusterNameOf = ({ name, namespace }: Identity): string => `${name}
 
 export const builtinKindOf = (of: Collection): { subresources: string[] } | undefined =>
   kinds.find(({ group, plural }) => group === of.group && plural === of.resource);
-
-export const storageVersionOf = ({ crd }: CustomResource<KubeObject>): string =>
-  crd.spec.versions.find(({ storage }) => storage)!.name;
 
 export function hooksOf(operator: Operator<KubeObject>): Hook[] {
   const { length } = versionsOf(operator.of);

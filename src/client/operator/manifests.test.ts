@@ -10,12 +10,10 @@ import { manifestsOf } from "./manifests.ts";
 import {
   type Any,
   KEPT,
-  LABEL,
   objectOf,
   operatorOf,
   pools,
   sites,
-  sitesStoredAs,
   unversioned,
   V1,
   V2,
@@ -114,7 +112,7 @@ test("one operator of a program is enough for its webhooks", () => {
 });
 
 test("kubectl deletes the CRD first and the guards last, and the parts between are labeled for them", () => {
-  const items = itemsOf(operatorOf(sites));
+  const items = itemsOf(operatorOf(sites), { createNamespace: true });
   const selector = webhookOf("remove", operatorOf(sites)).objectSelector.matchLabels;
   expect(selector).toEqual({ "operator.kubun.dev/installation": "team" });
   expect(
@@ -132,7 +130,6 @@ test("kubectl deletes the CRD first and the guards last, and the parts between a
       "RoleBinding*",
     ],
     ...["Secret*", "Service*", "Deployment*"],
-    ...["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"],
     ...["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"],
   ]);
 });
@@ -303,32 +300,20 @@ test("kube-system is validated for a custom resource, and by an operator for tha
 const plain = objectOf(V2, {});
 const annotated = (key: string, metadata = {}) =>
   objectOf(V2, {}, { annotations: { [key]: "" }, ...metadata });
-const labeled = objectOf(V2, {}, { labels: { [LABEL]: "Failed" } });
 
 test.each<[string, object, boolean]>([
-  ["a plain create", {}, false],
-  [
-    "a plain update",
-    { object: annotated("example.com/a"), oldObject: plain, subResource: "status" },
-    false,
-  ],
-  ["another version", { resource: { version: "v1" } }, true],
-  ["a scale", { subResource: "scale" }, true],
-  ["a stand-in", { object: labeled }, true],
-  ["a stand-in that loses its label", { oldObject: labeled }, true],
-  ["kept fields", { object: annotated(KEPT) }, true],
-])("protect gets %s only if it involves a conversion", (_, change, isSent) => {
-  const request = { resource: { version: "v2" }, object: plain, ...change };
+  ["a create", { oldObject: null }, true],
+  ["a new spec", { object: objectOf(V2, { env: {} }) }, true],
+  ["a new status", { object: { ...plain, status: {} } }, true],
+  ["a new label", { object: objectOf(V2, {}, { labels: { a: "b" } }) }, true],
+  ["a new annotation", { object: annotated(KEPT) }, true],
+  ["no change of finalizers", { object: objectOf(V2, {}, { finalizers: ["a/b"] }) }, false],
+])("protect gets %s", (_, change, isSent) => {
+  const request = { object: plain, oldObject: plain, ...change };
   expect(holdFor(webhookOf("protect", operatorOf(sites)).matchConditions, request)).toBe(isSent);
 });
 
-test("protect gets every write while an older version is stored", () => {
-  expect(webhookOf("protect", operatorOf(sitesStoredAs("v1")))).not.toHaveProperty(
-    "matchConditions",
-  );
-});
-
-test("an update is checked as an apply only with an applier, and kept fields or a manager in another version", () => {
+test("an update is corrected only with kept fields, or an applier and a manager in another version", () => {
   const managedBy = (operation: string, apiVersion: string) => ({
     managedFields: [{ operation, apiVersion }],
   });
@@ -338,50 +323,19 @@ test("an update is checked as an apply only with an applier, and kept fields or 
   const applied = managedBy("Apply", V2);
   expect(isSent(objectOf(V2, {}, applied), applied)).toBe(false);
   expect(isSent(objectOf(V2, {}, applied), managedBy("Update", V1))).toBe(true);
-  expect(isSent(annotated(KEPT, applied), {})).toBe(true);
-  expect(isSent(annotated(KEPT, managedBy("Update", V2)), managedBy("Apply", V1))).toBe(false);
+  expect(isSent(annotated(KEPT), {})).toBe(true);
+  expect(isSent(objectOf(V2, {}, managedBy("Update", V2)), managedBy("Apply", V1))).toBe(false);
 });
 
-test.each<[object, string | undefined, string[]]>([
-  [{}, undefined, ["ops"]],
-  [{}, "ops", ["ops"]],
-  [{}, "shop", ["ops", "shop"]],
-  [{ namespace: "default" }, "kube-system", []],
-  [{ createNamespace: false }, "shop", []],
-  [{ createNamespace: true }, undefined, ["ops"]],
-])(
-  "with %j and an operator for %p, the Namespaces %j are created and guarded",
-  (options, namespace, names) => {
-    const items = itemsOf(operatorOf(pods, { namespace }), options);
-    const ofKind = (wanted: string) => items.filter(({ kind }) => kind === wanted);
-    expect(ofKind("Namespace").map(({ metadata }) => metadata.name)).toEqual(names);
-    expect(
-      ofKind("ValidatingAdmissionPolicy").map(
-        ({ spec }) => spec.matchConstraints.resourceRules[0].resourceNames,
-      ),
-    ).toEqual(names.length > 0 ? [names] : []);
-  },
-);
-
-test("only the operator's own namespace can be deleted, and only if the manifests have created it", () => {
-  const { validations } = itemOf(
-    "ValidatingAdmissionPolicy",
-    operatorOf(pods, { namespace: "shop" }),
-  ).spec;
-  const creationTimestamp = "2030-01-01T00:00:00Z";
-  const first = { time: creationTimestamp };
-  const later = { time: "2030-01-02T00:00:00Z" };
-  const mayDelete = (name: string, ...managedFields: object[]) =>
-    holdFor(validations, {
-      object: null,
-      oldObject: { metadata: { name, creationTimestamp, managedFields } },
-    });
-  expect(mayDelete("ops", first, { ...later, subresource: "status" })).toBe(true);
-  expect([
-    mayDelete("shop", first),
-    mayDelete("ops", later),
-    mayDelete("ops", first, first),
-  ]).toEqual([false, false, false]);
+test.each<[object, string[]]>([
+  [{}, []],
+  [{ createNamespace: false }, []],
+  [{ createNamespace: true }, ["ops"]],
+  [{ createNamespace: true, namespace: "default" }, []],
+])("with %j, the manifests have the Namespaces %j, and never a watched one", (options, names) => {
+  const items = itemsOf(operatorOf(pods, { namespace: "shop" }), options);
+  const namespaces = items.filter(({ kind }) => kind === "Namespace");
+  expect(namespaces.map(({ metadata }) => metadata.name)).toEqual(names);
 });
 
 /** The verbs of each resource that the ClusterRole grants. */

@@ -25,7 +25,6 @@ import {
   serviceNameOf,
   WEBHOOK_PORT,
 } from "./layout.ts";
-import { namespacePolicyOf, namespacesOf } from "./namespaces.ts";
 import { rulesByNamespace } from "./permissions.ts";
 import { clientConfigOf, configurationsOf } from "./webhook-configurations.ts";
 
@@ -37,7 +36,7 @@ export interface OperatorManifestOptions {
   image: string;
   /** Default "default". */
   namespace?: string;
-  /** With false, the manifests have no Namespace objects, and the namespaces must exist. */
+  /** Adds that Namespace, so that a deletion of the manifests deletes all that it holds. */
   createNamespace?: boolean;
   /** Default 1. One replica reconciles, and all of them serve the webhooks. */
   replicas?: number;
@@ -53,6 +52,8 @@ export interface OperatorManifests {
   kind: "List";
   items: KubeObject[];
 }
+
+const BUILT_IN_NAMESPACES = ["default", "kube-node-lease", "kube-public", "kube-system"];
 
 type Settings = OperatorManifestOptions & Identity;
 type Operators = readonly Operator<KubeObject>[];
@@ -229,8 +230,8 @@ function deploymentOf(operators: Operators, settings: Settings, hasWebhooks: boo
 }
 
 /**
- * Returns everything that runs an operator in a cluster: its CRDs, Namespace, ServiceAccount, RBAC
- * rules, Deployment and webhooks. `cluster.install` takes the result in a test.
+ * Returns everything that runs an operator in a cluster: its CRDs, ServiceAccount, RBAC rules,
+ * Deployment and webhooks. `cluster.install` takes the result in a test.
  * @param operator or all the operators of one program
  * @throws TypeError for an invalid operator or option
  */
@@ -246,10 +247,11 @@ export function manifestsOf<T extends KubeObject>(
   const hasWebhooks = operators.some((each) => hooksOf(each).length > 0);
   const rules = rulesByNamespace(operators, settings, Boolean(certificateSecret));
   const definitions = definitionsOf(operators, settings);
-  const watched = operators.flatMap((each) => each.namespace ?? []);
-  const namespaces = settings.createNamespace === false ? [] : namespacesOf(settings, watched);
+  const hasNamespace = settings.createNamespace && !BUILT_IN_NAMESPACES.includes(namespace);
   const parts: KubeObject[] = [
-    ...namespaces,
+    ...(hasNamespace
+      ? [{ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } }]
+      : []),
     { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } },
     ...[...rules].flatMap(([scope, ofScope]) => roleAndBinding(scope, ofScope, settings)),
   ];
@@ -271,7 +273,6 @@ export function manifestsOf<T extends KubeObject>(
   // kubectl deletes in this order too: first the CRDs, and last what guards the other objects.
   const items = [
     ...objects,
-    ...namespacePolicyOf(settings, namespaces),
     ...(canHaveWebhooks ? configurationsOf(operators, { ...settings, objects }) : []),
   ];
   return { apiVersion: "v1", kind: "List", items: JSON.parse(JSON.stringify(items)) };

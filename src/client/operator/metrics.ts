@@ -1,14 +1,12 @@
 // An operator's metrics, with the names, labels and buckets of controller-runtime.
-import type { KubeObject } from "../../api/object.ts";
 import { exponentialBuckets, MetricSet } from "../../platform/metrics.ts";
 import type { Webhook } from "../installation.ts";
 import type { QueueMetrics } from "../workqueue.ts";
-import { standInOf } from "./layout.ts";
 
 export type ReconcileResult = "success" | "error" | "requeue" | "requeue_after";
 
 interface ConversionAnswer {
-  response: { result?: object; convertedObjects?: KubeObject[] };
+  response: { result?: { status: string } };
 }
 
 const reconcileBuckets = [
@@ -53,7 +51,7 @@ export class OperatorMetrics {
   );
   readonly #conversionFailures = this.set.counter(
     "operator_conversion_failures_total",
-    "Objects that could not be converted.",
+    "Conversion requests that failed.",
   );
   readonly #adds = this.set.counter("workqueue_adds_total", "Objects that were queued.");
   readonly #retries = this.set.counter("workqueue_retries_total", "Retries that were queued.");
@@ -119,9 +117,8 @@ export class OperatorMetrics {
       const response = await this.#latency.time({ webhook }, answer);
       code = "200";
       // A failed conversion is an answer too, so the status code does not show it.
-      const { result, convertedObjects } = (response as ConversionAnswer).response;
-      if (result)
-        this.#conversionFailures.inc(convertedObjects?.filter(standInOf).length ?? 1, { webhook });
+      const { result } = (response as ConversionAnswer).response;
+      if (result) this.#conversionFailures.inc(result.status === "Success" ? 0 : 1, { webhook });
       return response;
     } finally {
       this.#inFlight.inc(-1, { webhook });

@@ -1,65 +1,38 @@
 // During a server-side apply, the API server converts objects from which it has removed fields,
-// even required ones. An author's typed conversion must never see such an object.
+// even required ones. An author's typed conversion cannot take such an object, so it is called
+// with two different values for each missing field. The result is what does not depend on them.
 import { deepEqual, isObject } from "../../api/equal.ts";
-import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
-import { fieldSchemaOf, itemsOf } from "../../api/structural/fields.ts";
-
-/** A valid value of the schema's type. The two variants differ in each field. */
-function placeholder(schema: JSONSchemaProps, variant: 0 | 1): unknown {
-  if (schema.enum?.length) return schema.enum.at(-variant);
-  switch (schema.type) {
-    case "object":
-      return completed({}, schema, variant);
-    case "array":
-      return variant ? [placeholder(schema.items as JSONSchemaProps, variant)] : [];
-    case "boolean":
-      return variant === 1;
-    case "integer":
-    case "number":
-      return variant + 1;
-    default:
-      return String(variant + 1);
-  }
-}
+import type { ObjectMeta } from "../../api/gen/meta/v1.ts";
+import { itemsOf } from "../../api/structural/fields.ts";
+import { type Content, mapped, type Schema } from "./schema-fit.ts";
 
 /** Server-side apply leaves a null in place of an object or list that it has emptied. */
-export function withEmptied(value: unknown, schema: JSONSchemaProps | undefined): unknown {
-  if (!schema) return value;
-  if (value === null && !schema.nullable)
-    return { object: {}, array: [] }[schema.type ?? ""] ?? null;
-  if (Array.isArray(value)) return value.map((item) => withEmptied(item, itemsOf(schema)));
-  if (!isObject(value)) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([name, member]) => [
-      name,
-      withEmptied(member, fieldSchemaOf(schema, name)),
-    ]),
-  );
+export const withEmptied = (content: Content, root: Schema): Content =>
+  mapped(content, root, (value, { nullable, type = "" } = {}) =>
+    value === null && !nullable ? ({ object: {}, array: [] }[type] ?? null) : value,
+  ) as Content;
+
+/** A value of the schema's type. The two variants differ in each field. */
+function probe(schema: Schema = {}, variant: 0 | 1): unknown {
+  if (schema.enum?.length) return schema.enum.at(-variant);
+  if (schema.type === "object") return completed({}, schema, variant);
+  if (schema.type === "array") return variant ? [probe(itemsOf(schema), variant)] : [];
+  if (schema.type === "boolean") return variant === 1;
+  return schema.type === "string" ? String(variant + 1) : variant + 1;
 }
 
-/** A copy with a placeholder for each missing field that the type promises. */
-export function completed(
-  value: unknown,
-  schema: JSONSchemaProps | undefined,
-  variant: 0 | 1,
-): unknown {
-  if (Array.isArray(value))
-    return value.map((item) => completed(item, schema?.items as JSONSchemaProps, variant));
-  if (!isObject(value) || !schema) return value;
-  const { properties = {}, required = [] } = schema;
-  const missing = Object.entries(properties)
-    .filter(([name]) => !Object.hasOwn(value, name))
-    .filter(([name, field]) => required.includes(name) || field.default !== undefined)
-    .map(([name, field]) => [name, placeholder(field, variant)]);
-  const present = Object.entries(value).map(([name, member]) => [
-    name,
-    completed(member, fieldSchemaOf(schema, name), variant),
-  ]);
-  return Object.fromEntries([...present, ...missing]);
-}
+/** A copy with a value for each missing field that the type promises. */
+const completed = (content: Content, root: Schema, variant: 0 | 1): Content =>
+  mapped(content, root, (value, { properties = {}, required = [] } = {}) => {
+    if (!isObject(value)) return value;
+    const missing = Object.entries(properties)
+      .filter(([name, field]) => required.includes(name) || field.default !== undefined)
+      .filter(([name]) => value[name] === undefined)
+      .map(([name, field]) => [name, probe(field, variant)]);
+    return { ...value, ...Object.fromEntries(missing) };
+  }) as Content;
 
-/** What the conversions of both variants agree on, and so owes nothing to a placeholder. */
-export function commonPart(a: unknown, b: unknown): unknown {
+function commonPart(a: unknown, b: unknown): unknown {
   if (deepEqual(a, b)) return a;
   if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
     const items = a.map((item, i) => commonPart(item, b[i]));
@@ -70,4 +43,26 @@ export function commonPart(a: unknown, b: unknown): unknown {
     .map((name) => [name, commonPart(a[name], b[name])])
     .filter(([, member]) => member !== undefined);
   return members.length > 0 ? Object.fromEntries(members) : undefined;
+}
+
+export const isPartial = ({ spec }: Content, schema: Schema): boolean =>
+  !deepEqual(completed({ spec }, schema, 0), { spec });
+
+/** Calls `convert` only with complete contents. A stored status can lack fields too. */
+export function convertedPart(
+  content: Content,
+  schema: Schema,
+  convert: (whole: Content) => Content,
+  { uid, managedFields }: ObjectMeta,
+): Content {
+  const first = completed(content, schema, 0);
+  if (deepEqual(first, content)) return convert(content);
+  try {
+    return commonPart(convert(first), convert(completed(content, schema, 1))) ?? {};
+  } catch (error) {
+    // An apply can strip the metadata too. It looks only at which fields a result has.
+    const isApplied = managedFields?.some(({ operation }) => operation === "Apply") ?? !uid;
+    if (isApplied && isPartial(content, schema)) return content;
+    throw error;
+  }
 }

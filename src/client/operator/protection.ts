@@ -1,53 +1,66 @@
-// Decides which writes would lose data in a conversion. A conversion webhook cannot refuse them,
+// Decides which writes a conversion would fail or damage. A conversion webhook cannot refuse them,
 // because it cannot tell them from reads.
 import { deepEqual } from "../../api/equal.ts";
-import { type KubeObject, parseApiVersion } from "../../api/object.ts";
-import { type CustomResource, type Version, versionsOf } from "../custom-resource.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { versionsOf } from "../custom-resource.ts";
 import type { Collection } from "../resources.ts";
-import { convertedTo } from "./conversion.ts";
-import { standInOf, standInProblemOf, storageVersionOf } from "./layout.ts";
-import { isKeyOf, type Loss, savedLosses } from "./losses.ts";
+import { convertedTo, type Resource, versionsInUse } from "./conversion.ts";
+import { type Loss, savedLosses } from "./losses.ts";
+import { HiddenPartError } from "./restore.ts";
 import type { Write } from "./scale.ts";
 
-/**
- * Whether an update changes only what controllers keep in order. An object that is older than a
- * rule must still be able to lose its finalizers, and to move to a new version.
- */
-export function isBookkeeping({ object, old }: Write): boolean {
-  const ignored = { finalizers: [], ownerReferences: [], managedFields: [], resourceVersion: "" };
-  const content = (each: KubeObject): object => ({
-    ...each,
-    metadata: { ...each.metadata, ...ignored },
-  });
-  return old !== undefined && deepEqual(content(object), content(old));
-}
-
-function failureOf(of: Collection, object: KubeObject, { name }: Version): string | undefined {
+/** Why one of the versions in use cannot show the object. */
+export function failureOf(of: Collection, object: Resource, isWrite: boolean): Error | undefined {
+  // Without its managers, the object is not taken for one that an apply has stripped.
+  const whole = { ...object, metadata: { ...object.metadata, managedFields: [] } };
   try {
-    convertedTo(of, object, `${of.group}/${name}`);
-    return undefined;
+    for (const apiVersion of versionsInUse(of)) convertedTo(of, whole, apiVersion, isWrite);
   } catch (error) {
-    return (error as Error).message;
+    return error as Error;
   }
 }
 
-function statusLossesOf({ metadata }: KubeObject, version: Version): Loss[] {
-  try {
-    return savedLosses(metadata.annotations ?? {}, version).filter(
-      ({ path }) => path[0] === "status",
-    );
-  } catch {
-    // The conversion reports a damaged annotation.
-    return [];
-  }
+/** An object that was stored before the rule applied must still get a status, and be finalized. */
+function refusalOf(of: Collection, { object, old }: Write): Error | undefined {
+  const failure = failureOf(of, object, true);
+  const keepsSpec = old && deepEqual((object as Resource).spec, (old as Resource).spec);
+  return failure && keepsSpec && failureOf(of, old, true) ? undefined : failure;
+}
+
+/**
+ * The object with annotations that agree with its edit, which the API server may store without a
+ * conversion. Returns why not if the edit is unclear: the next webhook's conversion would decide it.
+ */
+export function settled(of: Collection, write: Write): Resource | string {
+  const { object } = write;
+  const refusal = refusalOf(of, write);
+  if (refusal?.cause instanceof HiddenPartError) return refusal.message;
+  // A default may still correct it.
+  if (failureOf(of, object, false)) return object;
+  const { metadata } = versionsInUse(of).reduce(
+    (each, version) => convertedTo(of, convertedTo(of, each, version), object.apiVersion!),
+    object,
+  );
+  return { ...object, metadata };
+}
+
+function statusLossesOf(of: Collection, { metadata }: KubeObject): Loss[] {
+  return versionsOf(of).flatMap((version) => {
+    try {
+      return savedLosses(metadata.annotations, version).filter(({ path }) => path[0] === "status");
+    } catch {
+      // The conversion reports a damaged annotation.
+      return [];
+    }
+  });
 }
 
 /** Whoever may edit the annotations may not always write the status. */
-function statusProblemOf({ object, old }: Write, version: Version): string | undefined {
-  if (!old || !Reflect.get(old, "status")) return undefined;
-  const before = statusLossesOf(old, version);
+function statusProblemOf(of: Collection, { object, old }: Write): string | undefined {
+  if (!old || !(old as Resource).status) return undefined;
+  const before = statusLossesOf(of, old);
   const isNew = (loss: Loss): boolean => !before.some((each) => deepEqual(each, loss));
-  const changed = statusLossesOf(object, version).find(isNew);
+  const changed = statusLossesOf(of, object).find(isNew);
   return (
     changed &&
     `an annotation cannot change ${changed.path.join(".")}: leave out those of operator.kubun.dev`
@@ -55,24 +68,5 @@ function statusProblemOf({ object, old }: Write, version: Version): string | und
 }
 
 /** Why a write must be refused, if it must. */
-export function lossProblemOf(of: Collection, write: Write): string | undefined {
-  const { object, old } = write;
-  const isBookkept = isBookkeeping(write);
-  const isDeleted = Boolean(old?.metadata.deletionTimestamp);
-  if (isBookkept && isDeleted) return undefined;
-  // A write can also remove the label.
-  if (standInOf(object) || (old && standInOf(old))) return standInProblemOf(object);
-  const storage = storageVersionOf(of as CustomResource<KubeObject>);
-  const keys = Object.keys(object.metadata.annotations ?? {});
-  for (const version of versionsOf(of)) {
-    if (version.name === parseApiVersion(object.apiVersion!).version) continue;
-    const isNeeded = version.name === storage || (version.name === of.version && !isBookkept);
-    if (!isNeeded && !keys.some((key) => isKeyOf(key, version))) continue;
-    const failure = failureOf(of, object, version);
-    // `finalize` may have to write an object that did not fit before.
-    const mayStayUnfit = old && (isDeleted || !isNeeded);
-    if (failure && !(mayStayUnfit && failureOf(of, old, version))) return failure;
-    const problem = statusProblemOf(write, version);
-    if (problem) return problem;
-  }
-}
+export const writeProblemOf = (of: Collection, write: Write): string | undefined =>
+  refusalOf(of, write)?.message ?? statusProblemOf(of, write);

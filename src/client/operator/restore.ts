@@ -1,105 +1,178 @@
-// Puts what a version could not express back into an object that may have been edited in it.
-import { copy, deepEqual, isObject } from "../../api/equal.ts";
-import { type Loss, setValueAt, valueAt } from "./losses.ts";
-import { type Choice, type Choose, merge } from "./merge.ts";
-import type { Content } from "./schema-fit.ts";
+// Puts what a version could not express back into an object that may have been edited in it. Each
+// value has three forms: `kept` is in the annotation, `base` is what a round trip makes of that, and
+// `edited` is what the conversion has made of the edit.
+import { copy, deepEqual, isComposite, isObject } from "../../api/equal.ts";
+import { fieldSchemaOf, itemsOf } from "../../api/structural/fields.ts";
+import type { Version } from "../custom-resource.ts";
+import { type Loss, memberOf, setValueAt, valueAt } from "./losses.ts";
+import { type Content, itemIdOf, type Schema } from "./schema-fit.ts";
 
-/** How often a group of choices is halved. It bounds the conversions for one object. */
-const MAX_SPLITS = 6;
+type Forms<T> = [base: T, kept: T, edited: T];
 
-/** The edit leaves no place for a value that it could not see. */
+/** An edit has left no clear place for a value that it could not see. */
 export class HiddenPartError extends Error {}
 
 export interface Judge {
-  /** The content after a round trip through the other version. */
-  roundTrip(content: Content): Content;
+  /** The version to which the values return. */
+  readonly version: Version;
+  /**
+   * Whether the edit can still be refused. Otherwise, it is stored already, or is no edit at all:
+   * server-side apply converts objects from which it has removed other managers' fields.
+   */
+  readonly isWrite: boolean;
   /** Whether the other version still shows the edit. */
   showsEdit(content: Content): boolean;
-  /** Why the schema refuses the restored values, if it does. */
-  problemOf(content: Content): string | undefined;
+  roundTrip(content: Content): Content;
+  problemsOf(content: Content): string[];
 }
 
-/** Whether the edit has removed the field's parent. */
-const isOrphan = ({ path, parents = 0 }: Loss, edited: Content): boolean =>
-  !isObject(valueAt(edited, path.slice(0, Math.max(0, path.length - 1 - parents))));
+const refusal = ({ version }: Judge, effect: string): HiddenPartError =>
+  new HiddenPartError(`this edit would ${effect}; make the change as ${version.name}`);
 
-function withValues(
-  edited: Content,
-  losses: readonly Loss[],
-  restoredValue: (loss: Loss) => unknown,
-): Content {
+const unclear = (judge: Judge, path: string[]): HiddenPartError =>
+  refusal(judge, `lose, move or expose a hidden part of ${path.join(".")}`);
+
+/** Whether `whole` has every value of `part`, in the same place. */
+const isPartOf = (part: unknown, whole: unknown): boolean =>
+  isComposite(part) && isComposite(whole)
+    ? Object.entries(part).every(([key, member]) => isPartOf(member, whole[key]))
+    : part === undefined || part === whole;
+
+/** The index in `kept` of each item of `base`. The other items of `kept` are hidden. */
+function originsOf(base: unknown[], kept: unknown[], keys: string[] | undefined): number[] {
+  if (keys) {
+    const indexes = new Map(kept.map((item, i) => [itemIdOf(item, keys), i]));
+    return base.map((item) => indexes.get(itemIdOf(item, keys)) ?? -1);
+  }
+  // A wrong origin shows in the other version, and so the edit is refused.
+  let skipped = 0;
+  return base.map((item, i) => {
+    while (skipped < kept.length - base.length && !isPartOf(item, kept[i + skipped])) skipped++;
+    return i + skipped;
+  });
+}
+
+/** An item is recognized by its list's keys, or else by all of its values. */
+function mergeItems(forms: Forms<unknown[]>, path: string[], schema: Schema, judge: Judge) {
+  const [base, kept, edited] = forms;
+  const keys = schema?.["x-kubernetes-list-map-keys"];
+  const idOf = (item: unknown): string => itemIdOf(item, keys);
+  const origins = originsOf(base, kept, keys);
+  const waiting = Map.groupBy(base.keys(), (i) => idOf(base[i]));
+  const partners = edited.map((item) => waiting.get(idOf(item))?.shift());
+  const gone = [...waiting.values()].flat();
+  // Earlier operators have stored the change of an item in place, without merging it.
+  const isInPlace = gone.length === 1 && partners.indexOf(undefined) === gone[0];
+  if (isInPlace && !judge.isWrite && path[0] === "spec") partners[gone[0]!] = gone.pop();
+  // An item that is gone may be the new one, or the one that looks the same.
+  const suspects = partners.includes(undefined) ? base : edited;
+  const ambiguous = new Set(gone.map((i) => idOf(base[i]))).intersection(
+    new Set(suspects.map(idOf)),
+  );
+  if (base.some((item, i) => ambiguous.has(idOf(item)) && !isPartOf(kept[origins[i]!], item)))
+    throw unclear(judge, path);
+
+  const entries = edited.map((item, place) => {
+    const i = partners[place];
+    if (i === undefined) return { item, rank: kept.length };
+    const rank = origins[i]!;
+    return { item: merge([base[i], kept[rank], item], path, itemsOf(schema), judge), rank };
+  });
+  const isOrderHidden = origins.some((rank, i) => rank < origins[i - 1]!);
+  if (isOrderHidden) entries.sort((a, b) => a.rank - b.rank);
+  const visible = new Set(origins);
+  for (const [rank, item] of kept.entries())
+    if (!visible.has(rank)) entries.splice(rank, 0, { item, rank });
+  return entries.map(({ item }) => item).filter((item) => item !== undefined);
+}
+
+/** Each form, and the result, is undefined for an absent field. */
+function merge(forms: Forms<unknown>, path: string[], schema: Schema, judge: Judge): unknown {
+  const [base, kept, edited] = forms;
+  if (deepEqual(base, edited) || deepEqual(kept, edited)) return kept;
+  if (deepEqual(base, kept)) return edited;
+  const lists = [base ?? [], kept, edited ?? []];
+  if (lists.every(Array.isArray)) {
+    const items = mergeItems(lists as Forms<unknown[]>, path, schema, judge);
+    return items.length > 0 ? items : edited && [];
+  }
+  if (!isObject(kept) || !isObject(edited)) {
+    if (judge.isWrite && !isPartOf(kept, base)) throw unclear(judge, path);
+    return edited;
+  }
+  const members = Object.keys({ ...edited, ...kept }).map((name) => {
+    const inner = forms.map((form) => memberOf(form, name)) as Forms<unknown>;
+    return [name, merge(inner, [...path, name], fieldSchemaOf(schema, name), judge)];
+  });
+  return Object.fromEntries(members.filter(([, member]) => member !== undefined));
+}
+
+function withValues(edited: Content, losses: Loss[]): Content {
   const result = copy(edited);
-  for (const loss of losses) setValueAt(result, loss.path, copy(restoredValue(loss)));
+  for (const { path, value } of losses) setValueAt(result, path, copy(value));
   return result;
 }
 
-/** Adds to `taken` as many of the choices as `accepts` allows. */
-function takeMost(
-  choices: readonly number[],
-  taken: Set<number>,
-  accepts: () => boolean,
-  splits = MAX_SPLITS,
-): void {
-  if (choices.length === 0) return;
-  for (const choice of choices) taken.add(choice);
-  if (accepts()) return;
-  for (const choice of choices) taken.delete(choice);
-  if (choices.length === 1 || splits === 0) return;
-  const half = choices.length >> 1;
-  takeMost(choices.slice(0, half), taken, accepts, splits - 1);
-  takeMost(choices.slice(half), taken, accepts, splits - 1);
+const schemaAt = ({ version }: Judge, path: string[]): Schema =>
+  path.reduce<Schema>(fieldSchemaOf, version.schema);
+
+function merged(edited: Content, losses: Loss[], judge: Judge): Content {
+  let result = withValues(edited, losses);
+  if (!judge.showsEdit(result)) {
+    const base = judge.roundTrip(result);
+    const isTouched = ({ path }: Loss): boolean =>
+      !deepEqual(valueAt(base, path), valueAt(edited, path));
+    const resolved = losses.map((loss): Loss => {
+      const { path, value } = loss;
+      const forms: Forms<unknown> = [valueAt(base, path), value, valueAt(edited, path)];
+      if (isComposite(value))
+        return { path, value: merge(forms, path, schemaAt(judge, path), judge) };
+      // A single value gives way if it is the one that the edit has changed.
+      const givesWay = isTouched(loss) && !judge.showsEdit(withValues(edited, [loss]));
+      return givesWay ? { path, value: forms[2] } : loss;
+    });
+    result = withValues(edited, resolved);
+    if (!judge.showsEdit(result)) throw unclear(judge, (losses.find(isTouched) ?? losses[0]!).path);
+  }
+  const problem = judge.problemsOf(result).find((each) => !judge.problemsOf(edited).includes(each));
+  if (problem) throw refusal(judge, `make a hidden value invalid: ${problem}`);
+  return result;
 }
 
 /**
  * The edit wins over the values that it has changed or removed, and all others return.
- * @param edited the result of the conversion
  * @throws HiddenPartError
  */
-export function restored(edited: Content, saved: readonly Loss[], judge: Judge): Content {
-  // A copy of an object has its annotations, but no status.
-  const losses = saved.filter(({ path }) => path[0] === "spec" || edited.status !== undefined);
-  if (losses.length === 0) return edited;
-  // The hidden items of a list are not orphans, because the edit knew nothing about them.
-  const orphans = new Set(
-    losses.filter((loss) => !Array.isArray(loss.value) && isOrphan(loss, edited)),
-  );
-  const attached = losses.filter((loss) => !orphans.has(loss));
-  const kept = withValues(edited, attached, ({ value }) => value);
-  if (orphans.size === 0 && judge.showsEdit(kept) && !judge.problemOf(kept)) return kept;
-
-  const base = judge.roundTrip(kept);
-  const merged = (choose: Choose): Content =>
-    withValues(edited, losses, (loss) => {
-      const { path, value, isDropped } = loss;
-      if (orphans.has(loss)) return isDropped && choose("orphan") ? value : undefined;
-      return merge(valueAt(base, path), value, valueAt(edited, path), choose);
+export function restored(edited: Content, saved: Loss[], judge: Judge): Content {
+  const isAbsent = (path: string[]): boolean => valueAt(edited, path) === undefined;
+  const isOrphan = ({ path, parents = 0 }: Loss): boolean => isAbsent(path.slice(0, -1 - parents));
+  const isInRemovedEntry = ({ path }: Loss): boolean =>
+    path.slice(1).some((_, i) => {
+      const isEntry = schemaAt(judge, path.slice(0, i))?.additionalProperties;
+      return isEntry && isAbsent(path.slice(0, i + 1));
     });
-  const choices: Choice[] = [];
-  const least = merged((choice) => choices.push(choice) < 0);
-  const taken = new Set<number>();
-  const candidate = (): Content => {
-    let index = 0;
-    return merged(() => taken.has(index++));
-  };
-  const indexesOf = (choice: Choice): number[] =>
-    choices.flatMap((each, i) => (each === choice ? [i] : []));
-
-  takeMost(indexesOf("conflict"), taken, () => judge.showsEdit(candidate()));
-  const problem = judge.problemOf(candidate());
-  if (problem)
-    throw new HiddenPartError(`the values that its annotation keeps do not fit: ${problem}`);
-  if (taken.size === 0 && !judge.showsEdit(least)) {
-    const changed = attached.filter(({ path, value }) => !deepEqual(valueAt(least, path), value));
-    const paths = (changed.length > 0 ? changed : attached)
-      .slice(0, 3)
-      .map(({ path }) => path.join("."));
-    throw new HiddenPartError(
-      `this edit would lose or expose a hidden part of ${paths.join(", ")}`,
-    );
-  }
-  takeMost(indexesOf("orphan"), taken, () => {
-    const content = candidate();
-    return judge.showsEdit(content) && !judge.problemOf(content);
+  const losses = saved.filter((loss) => {
+    // A copy of an object has its annotations, but no status.
+    if (loss.path[0] === "status" && isAbsent(["status"])) return false;
+    const isHidden = loss.isDropped || Array.isArray(loss.value);
+    return !isOrphan(loss) || (isHidden && !isInRemovedEntry(loss));
   });
-  return candidate();
+  try {
+    return merged(edited, losses, judge);
+  } catch (error) {
+    // The writer of a status replaces it, and cannot choose another version. And what is absent
+    // from an object that is not a write may only be left out, with its hidden parts.
+    const givesWay = (loss: Loss): boolean => {
+      const isList = Array.isArray(loss.value) && !loss.isDropped;
+      if (loss.path[0] === "status") return isList || isOrphan(loss);
+      return !judge.isWrite && (isOrphan(loss) || (isList && isAbsent(loss.path)));
+    };
+    if (losses.some(givesWay))
+      return restored(
+        edited,
+        losses.filter((loss) => !givesWay(loss)),
+        judge,
+      );
+    throw error instanceof HiddenPartError ? error : refusal(judge, `cause ${error}`);
+  }
 }

@@ -4,26 +4,44 @@ import type { KubeObject } from "../../api/object.ts";
 import { isForbidden, isNotFound } from "../../api/status.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
+import { environmentVariable } from "../../platform/process-info.ts";
+import { backoffDelay } from "../../platform/time/backoff.ts";
 import { wait } from "../../platform/time/clock.ts";
 import type { Client } from "../client.ts";
 import { versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
 import type { Installation } from "../installation.ts";
-import { builtin, type Collection } from "../resources.ts";
+import { builtin, type Collection, keyOf } from "../resources.ts";
 import { type Caller, kindOfHook, ownConfigsOf } from "./callers.ts";
-import { convertedTo } from "./conversion.ts";
+import { summaryOf } from "./conversion-webhook.ts";
 import type { Operator } from "./definition.ts";
-import { clusterNameOf, hooksOf, pathOf, standInOf } from "./layout.ts";
+import {
+  clusterNameOf,
+  hooksOf,
+  pathOf,
+  STAND_IN_LABEL,
+  WEBHOOKS_ONLY_VARIABLE,
+} from "./layout.ts";
+import { failureOf } from "./protection.ts";
 
 const RETRY_PERIOD = 2000;
+/** Between the reports of a ready pod about the objects that it cannot convert. */
+const reportBackoff = { initial: RETRY_PERIOD, max: 300_000 };
 /** Milliseconds after which a page of objects counts as unreadable. */
 const LIST_TIMEOUT = 10_000;
 const PAGE_SIZE = 200;
+
+interface Result {
+  problem: string | undefined;
+  /** Whether the problem keeps a new pod unready. */
+  holds: boolean;
+}
 
 /** Once it has passed, it stays so: a pod that works for some requests is better than none. */
 export class RolloutCheck implements Disposable {
   /** Resolves when the check has passed, or is ended. */
   readonly done: Promise<void>;
+  readonly #passed = Promise.withResolvers<void>();
   readonly #client: Client;
   readonly #installation: Installation;
   readonly #operator: Operator<KubeObject>;
@@ -39,7 +57,10 @@ export class RolloutCheck implements Disposable {
     this.#client = client;
     this.#installation = installation;
     this.#operator = operator;
-    this.done = this.#run(AbortSignal.any([stop, this.#end.signal]));
+    this.done = Promise.race([
+      this.#run(AbortSignal.any([stop, this.#end.signal])),
+      this.#passed.promise,
+    ]);
   }
 
   get problem(): string | undefined {
@@ -54,22 +75,28 @@ export class RolloutCheck implements Disposable {
     const { clock } = this.#client.environment;
     const log = logger(this.#client.name);
     const failures = new FailureLog({ log, clock, recovery: "This pod fits the cluster now" });
+    let reports = 0;
     while (!signal.aborted) {
-      this.#problem = await this.#check().catch((error: Error) => error.message);
+      const { problem, holds } = await this.#check().catch(
+        (error: Error): Result => ({ problem: error.message, holds: true }),
+      );
       if (signal.aborted) return;
-      if (!this.#problem) return failures.succeeded();
-      failures.failed("This pod stays unready", this.#problem);
-      await wait(clock, RETRY_PERIOD, signal);
+      const isHeld = holds && this.#problem !== undefined;
+      if (problem)
+        failures.failed(isHeld ? "This pod stays unready" : "Not every object converts", problem);
+      this.#problem = isHeld ? problem : undefined;
+      if (!this.#problem) this.#passed.resolve();
+      if (!problem) return failures.succeeded();
+      await wait(clock, isHeld ? RETRY_PERIOD : backoffDelay(reportBackoff, reports++), signal);
     }
   }
 
-  async #check(): Promise<string | undefined> {
-    const crd = await this.#read(builtin(kindOfHook.convert), qualifiedResource(this.#operator.of));
-    return (
-      (crd && this.#versionProblem(crd)) ??
-      (await this.#webhookProblem()) ??
-      (crd && (await this.#conversionProblem(crd)))
-    );
+  async #check(): Promise<Result> {
+    const { of } = this.#operator;
+    const crd = await this.#read(builtin(kindOfHook.convert), qualifiedResource(of));
+    const problem = (crd && this.#versionProblem(crd)) ?? (await this.#webhookProblem());
+    if (problem || !crd || versionsOf(of).length < 2) return { problem, holds: true };
+    return await this.#checkObjects(crd);
   }
 
   async #webhookProblem(): Promise<string | undefined> {
@@ -116,37 +143,59 @@ export class RolloutCheck implements Disposable {
   }
 
   /**
-   * Converts the stored objects. Repairing one needs the webhooks, so this holds a pod back only
-   * while another is ready. Reading them may need the webhooks too, and is then left out.
+   * Converts the stored objects to each version in use. A repair needs the webhooks, so an object
+   * holds a pod back only while another is ready, and only if this one would reconcile.
    */
-  async #conversionProblem(crd: CustomResourceDefinition): Promise<string | undefined> {
-    const { of, namespace } = this.#operator;
-    const stored = (crd.status?.storedVersions ?? []).filter((version) => version !== of.version);
-    if (stored.length === 0 || versionsOf(of).length < 2) return undefined;
-    const deployment = await this.#read(builtin("apps/v1/Deployment"), this.#installation.name);
-    if (!deployment?.status?.readyReplicas) return undefined;
-    for (const version of stored) {
-      const target = { ...of, version, namespace: of.namespaced ? namespace : undefined };
-      let next: string | undefined;
-      do {
-        const page = await this.#unlessUnreadable(
-          this.#client.transport.list(target, { limit: PAGE_SIZE, continue: next }),
-        );
-        for (const item of page?.items ?? []) {
-          const object = { ...item, apiVersion: `${of.group}/${version}` };
-          // Its original is in another of these lists.
-          if (!standInOf(object)) convertedTo(of, object, `${of.group}/${of.version}`);
-        }
-        next = page?.metadata.continue;
-      } while (next);
-    }
+  async #checkObjects({ spec, status }: CustomResourceDefinition): Promise<Result> {
+    const { of } = this.#operator;
+    const isServed = (version: string): boolean =>
+      spec.versions.some(({ name, served }) => name === version && served);
+    const versions = status?.storedVersions?.map((each) => (isServed(each) ? each : of.version));
+    const failures = new Map<string, string>();
+    let unreadable: string | undefined;
+    // A list may need the webhooks too, and is then repeated once this pod serves them.
+    for (const version of new Set(versions))
+      await this.#addFailures(version, failures).catch((error: Error) => {
+        unreadable = error.message;
+      });
+    const problem = summaryOf(failures);
+    if (!problem) return { problem: unreadable, holds: false };
+    const { name, namespace } = this.#installation;
+    const deployment = await this.#read(builtin("apps/v1/Deployment"), name);
+    if (!deployment?.status?.readyReplicas || environmentVariable(WEBHOOKS_ONLY_VARIABLE))
+      return { problem, holds: false };
+    const remedy = `If a repair fails for lack of webhooks, first run: kubectl -n ${namespace} set env deployment/${name} ${WEBHOOKS_ONLY_VARIABLE}=1`;
+    return { problem: `${problem}. ${remedy}`, holds: true };
   }
 
-  async #unlessUnreadable<T>(request: Promise<T>): Promise<T | undefined> {
+  async #addFailures(version: string, failures: Map<string, string>): Promise<void> {
+    const { of, namespace } = this.#operator;
+    const target = { ...of, version, namespace: of.namespaced ? namespace : undefined };
+    let next: string | undefined;
+    do {
+      const page = await this.#inTime(
+        this.#client.transport.list(target, { limit: PAGE_SIZE, continue: next }),
+      );
+      for (const item of page.items) {
+        // A pod of kubun 0.11 has made this of an object in another list. It stores only deleted ones.
+        const { labels, deletionTimestamp } = item.metadata;
+        if (labels?.[STAND_IN_LABEL] && !deletionTimestamp) continue;
+        const failure = failureOf(of, { ...item, apiVersion: `${of.group}/${version}` }, false);
+        if (failure) failures.set(keyOf(item), failure.message);
+      }
+      next = page.metadata.continue;
+    } while (next);
+  }
+
+  async #inTime<T>(list: Promise<T>): Promise<T> {
     const done = new AbortController();
-    const late = wait(this.#client.environment.clock, LIST_TIMEOUT, done.signal);
-    const result = await Promise.race([request.catch(() => undefined), late.then(() => undefined)]);
-    done.abort();
-    return result;
+    const late = wait(this.#client.environment.clock, LIST_TIMEOUT, done.signal).then(() => {
+      throw new Error("a list of the stored objects has timed out");
+    });
+    try {
+      return await Promise.race([list, late]);
+    } finally {
+      done.abort();
+    }
   }
 }

@@ -1,7 +1,7 @@
 // Which values a CRD's schema accepts, and the samples that are generated for it.
 import { expect, test } from "bun:test";
 import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
-import { sampleOf, smallestValueOf } from "./sample-values.ts";
+import { type Random, Samples } from "./sample-values.ts";
 import { asJson, problemsOf, pruned, withDefaults } from "./schema-fit.ts";
 
 const string = { type: "string" };
@@ -63,6 +63,9 @@ test.each<[string, object, string[], string[]]>([
   expect([fieldsOf(false), fieldsOf(true)]).toEqual([whole, partial]);
 });
 
+const sampleOf = (schema: JSONSchemaProps, random?: Random): unknown =>
+  new Samples([schema]).of(schema, random);
+
 /** The distinct samples, if every choice falls at the same fraction of its range. */
 const samplesOf = (schema: JSONSchemaProps): Set<unknown> =>
   new Set(
@@ -79,10 +82,13 @@ test.each<[JSONSchemaProps, unknown[]]>([
     { type: "integer", minimum: 10, maximum: 20, exclusiveMinimum: true, exclusiveMaximum: true },
     [11, 19],
   ],
-  [{ type: "integer", minimum: 0, maximum: 2 ** 31 - 1 }, [0, 1, 2, 3, 80, 1500]],
+  [
+    { type: "integer", minimum: 0, maximum: 2 ** 31 - 1 },
+    [0, 1, 2, 3, 80, 1500, 1_000_000, 2 ** 31 - 2, 2 ** 31 - 1],
+  ],
   [{ type: "integer", minimum: 0, maximum: 21, multipleOf: 7 }, [0, 7, 14, 21]],
   [{ type: "number", minimum: 0, maximum: 1 }, [0, 0.5, 1]],
-  [{ ...string, minLength: 50 }, ["a".repeat(50)]],
+  [{ ...string, minLength: 50 }, ["alpha".padEnd(50, "a"), "alpha".padEnd(51, "a")]],
   [{ ...string, format: "ipv4" }, ["192.0.2.1"]],
   [{ ...string, pattern: "^never$" }, [undefined]],
 ])("the samples of %j are %j", (schema, values) => {
@@ -91,7 +97,7 @@ test.each<[JSONSchemaProps, unknown[]]>([
 
 test("the samples of an integer without a maximum go well beyond its minimum", () => {
   expect([...samplesOf({ type: "integer", minimum: 2000 })]).toEqual(
-    expect.arrayContaining([2000, 2100]),
+    expect.arrayContaining([2000, 1_000_000]),
   );
 });
 
@@ -111,7 +117,7 @@ test.each<[JSONSchemaProps, number[]]>([
   [{ type: "object", additionalProperties: boolean, minProperties: 1, maxProperties: 2 }, [1, 2]],
   [objectOf({ a: boolean, b: boolean, c: never }, { required: ["a"] }), [1, 2]],
 ])("the samples of %j have the sizes %j", (schema, sizes) => {
-  const samples = [...samplesOf(schema)] as object[];
+  const samples = [...samplesOf(schema)].map(asJson) as object[];
   expect(new Set(samples.map((each) => Object.keys(each).length))).toEqual(new Set(sizes));
 });
 
@@ -121,7 +127,7 @@ test("the smallest value has only the required fields and items", () => {
     { a: list, b: { ...list, minItems: 1 }, c: boolean },
     { required: ["a", "b"] },
   );
-  expect(smallestValueOf(schema)).toEqual({ a: [], b: [false] });
+  expect(sampleOf(schema)).toEqual({ a: [], b: [false] });
 });
 
 test("a sample of a deep schema has optional fields only in its first six levels", () => {

@@ -1,14 +1,23 @@
 // What the API server does with an object's spec and status. It does not validate the result of a
 // conversion, so the operator must.
-import { copy } from "../../api/equal.ts";
+import { copy, isObject } from "../../api/equal.ts";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
 import { checkSchema } from "../../api/structural/check.ts";
-import { dropNulls, fillDefaults, type Json, prune } from "../../api/structural/fields.ts";
-import { checkLists } from "../../api/structural/lists.ts";
+import {
+  dropNulls,
+  fieldSchemaOf,
+  fillDefaults,
+  itemsOf,
+  type Json,
+  prune,
+} from "../../api/structural/fields.ts";
+import { checkLists, identityOf } from "../../api/structural/lists.ts";
 import { type CelRuleTree, checkRules, compileRules } from "../../api/structural/rules.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { kubernetesVersions } from "../../api/version.ts";
+
+export type Schema = JSONSchemaProps | undefined;
 
 /** The parts of an object that `up` and `down` convert. */
 export interface Content {
@@ -46,6 +55,29 @@ export function withDefaults(content: Content, schema: JSONSchemaProps): Content
   fillDefaults(result as Json, schema);
   return result;
 }
+
+/** A copy in which `change` has replaced each value, from the innermost. */
+export function mapped(
+  value: unknown,
+  schema: Schema,
+  change: (value: unknown, schema: Schema) => unknown,
+): unknown {
+  if (Array.isArray(value))
+    return change(
+      value.map((item) => mapped(item, itemsOf(schema), change)),
+      schema,
+    );
+  if (!isObject(value)) return change(value, schema);
+  const members = Object.entries(value).map(([name, member]) => [
+    name,
+    mapped(member, fieldSchemaOf(schema, name), change),
+  ]);
+  return change(Object.fromEntries(members), schema);
+}
+
+/** What tells an item from the others of its list: the values of its keys, or else all of it. */
+export const itemIdOf = (item: unknown, keys: string[] | undefined): string =>
+  identityOf((keys?.map((key) => Object(item)[key] ?? null) ?? item) as Json);
 
 /**
  * Why the API server would refuse to create an object with this content.

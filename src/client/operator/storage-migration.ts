@@ -13,7 +13,6 @@ import { Informer } from "../informer.ts";
 import { builtin, type Collection } from "../resources.ts";
 import { type Outcome, WorkQueue } from "../workqueue.ts";
 import { forgottenFieldsOf } from "./forgotten-fields.ts";
-import { standInOf, standInProblemOf } from "./layout.ts";
 
 /**
  * Milliseconds in which every API server has seen a changed CRD. One that has not would write the
@@ -52,8 +51,7 @@ async function rewriteAll(
       // While the old version stays in storedVersions, it cannot be retired.
       const forgotten = forgottenFieldsOf(of, item);
       if (forgotten) throw new Error(forgotten);
-      if (standInOf(item)) failures.push(new Error(standInProblemOf(item)));
-      else objects.push({ name: item.metadata.name!, namespace: item.metadata.namespace });
+      objects.push({ name: item.metadata.name!, namespace: item.metadata.namespace });
     }
     next = metadata.continue;
   } while (next && !signal.aborted);

@@ -16,6 +16,7 @@ import { RolloutCheck } from "./rollout-check.ts";
 import { migrateStorage } from "./storage-migration.ts";
 import {
   type Any,
+  huge,
   LABEL,
   memoryClient,
   objectOf,
@@ -53,14 +54,15 @@ interface Rollout {
   manifests?: Any;
   without?: string;
   objects?: object[];
+  stored?: string[];
 }
 
 async function rolloutProblemOf(
   image: Any,
-  { manifests = image, without, objects = [] }: Rollout,
+  { manifests = image, without, objects = [], stored = storedAsV1.storedVersions }: Rollout,
 ): Promise<unknown> {
   const { api, client } = memoryClient();
-  const status = { ...storedAsV1, readyReplicas: 1 };
+  const status = { storedVersions: stored, readyReplicas: 1 };
   for (const item of manifestsOf(manifests, { name: "team", namespace: "ops", image: "a" }).items) {
     const of: object = builtin(`${item.apiVersion}/${item.kind}` as Any);
     const target: Any = { ...of, namespace: item.metadata.namespace };
@@ -117,7 +119,19 @@ test.each<[string, Any, Rollout, string | undefined]>([
   ],
   ["an object that it cannot convert", operatorOf(sites), { objects: [unfit] }, "cannot convert a"],
   [
-    "the stand-in of such an object",
+    "one that the old version cannot show",
+    operatorOf(sites),
+    { objects: [huge], stored: ["v2"] },
+    "to example.com/v1",
+  ],
+  [
+    "two such objects",
+    operatorOf(sites),
+    { objects: [unfit, withMetadata(unfit, { name: "b" })] },
+    "2 fail: also b",
+  ],
+  [
+    "what a pod of 0.11.0 makes of such an object",
     operatorOf(sites),
     { objects: [withMetadata(unfit, labelsOf("Failed"))] },
     undefined,
@@ -128,23 +142,18 @@ test.each<[string, Any, Rollout, string | undefined]>([
   );
 });
 
-test.each<[string, { label?: string; error?: Error }, string[], string[]]>([
+test.each<[string, { error?: Error }, string[], string[]]>([
   ["can be written", {}, ["a", "b", "c"], ["v2"]],
   ["is deleted meanwhile", { error: notFound(sites, "b") }, ["a", "b", "c"], ["v2"]],
   ["is refused", { error: forbidden(sites, "b", "no") }, ["a", "b", "c"], ["v1", "v2"]],
-  ["cannot be converted", { label: "Failed" }, ["a", "c"], ["v1", "v2"]],
-  ["is read-only", { label: "ReadOnly" }, ["a", "c"], ["v1", "v2"]],
 ])(
   "the migration's writes, and the stored versions after them, if b %s",
-  async (_, { label, error }, names, versions) => {
+  async (_, { error }, names, versions) => {
     const { api, client } = memoryClient();
     api.resources.push(sites);
     await api.create(crds, { ...sites.crd, status: storedAsV1 });
     for (const name of ["a", "b", "c"])
-      await api.create(
-        { ...sites, namespace: name },
-        objectOf(V2, {}, { name, ...(name === "b" && labelsOf(label)) }),
-      );
+      await api.create({ ...sites, namespace: name }, objectOf(V2, {}, { name }));
     const rewritten: unknown[] = [];
     api.beforeWrite = (_, { resource, namespace }) => {
       if (resource === "sites") rewritten.push(namespace);
@@ -185,30 +194,18 @@ function running(of: object, peers: ReturnType<typeof memoryClient>, parts: obje
 }
 
 test.each([
-  ["two versions", sites, ["finalize deleted-ReadOnly", "reconcile plain"]],
+  ["two versions", sites, ["reconcile plain"]],
   [
     "one version",
     unversioned,
-    [
-      "finalize deleted-Failed",
-      "finalize deleted-ReadOnly",
-      "reconcile live-Failed",
-      "reconcile live-ReadOnly",
-      "reconcile plain",
-    ],
+    ["finalize deleted-Failed", "reconcile live-Failed", "reconcile plain"],
   ],
 ])(
-  "with %s, an object with the label of a stand-in is handled only if that is safe",
+  "with %s, an object with the label of 0.11.0's stand-ins is handled only if it cannot be one",
   async (_, of, expected) => {
     const peers = memoryClient();
     const target = { ...sites, namespace: "default" };
-    for (const name of [
-      "deleted-Failed",
-      "deleted-ReadOnly",
-      "live-Failed",
-      "live-ReadOnly",
-      "plain",
-    ]) {
+    for (const name of ["deleted-Failed", "live-Failed", "plain"]) {
       const metadata = { name, finalizers: [FINALIZER], ...labelsOf(name.split("-")[1]) };
       await peers.api.create(target, objectOf(V2, {}, metadata));
       if (name.startsWith("deleted")) await peers.api.delete({ ...target, name });
@@ -219,24 +216,6 @@ test.each([
     expect(operator.calls).toEqual(expected);
   },
 );
-
-test("generationChangesOnly ignores a label, but not the repair of a stand-in", async () => {
-  const peers = memoryClient();
-  const target = { ...sites, namespace: "default" };
-  await peers.api.create(target, objectOf(V2, {}, labelsOf("Failed")));
-  await peers.api.create(target, objectOf(V2, {}, { name: "b" }));
-  await using operator = running(sites, peers, {
-    generationChangesOnly: true,
-    finalize: undefined,
-  });
-  await untilTrue(() => operator.calls.length > 0);
-  for (const name of ["b", "a"])
-    await peers.api.patch({ ...target, name }, "merge", {
-      metadata: { labels: { [LABEL]: null, x: "1" } },
-    });
-  await peers.api.idle();
-  expect(operator.calls).toEqual(["reconcile b", "reconcile a"]);
-});
 
 test("an operator has its Lease in the namespace of its manifests, and keeps its client's identity", async () => {
   const peers = memoryClient();

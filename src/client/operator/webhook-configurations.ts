@@ -6,7 +6,7 @@ import type {
 } from "../../api/gen/admissionregistration/v1.ts";
 import type { WebhookClientConfig } from "../../api/gen/apiextensions/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
-import { type CustomResource, versionsOf } from "../custom-resource.ts";
+import { versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
 import type { Collection } from "../resources.ts";
 import { kindOfHook } from "./callers.ts";
@@ -21,9 +21,7 @@ import {
   KEY_PREFIX,
   pathOf,
   REMOVAL_TIMEOUT_SECONDS,
-  STAND_IN_LABEL,
   serviceNameOf,
-  storageVersionOf,
 } from "./layout.ts";
 
 /** The subresources through which users change a spec. A pod's binding is the scheduler's. */
@@ -54,8 +52,7 @@ const isSentBy = (controller: string): string =>
 const isOwnedBy = (kind: string, name: string): string =>
   `has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == '${kind}' && o.name == ${name})`;
 
-const labelOf = (key: string, object = "object"): string =>
-  `${object}.metadata.?labels[?'${key}'].orValue('')`;
+const labelOf = (key: string): string => `object.metadata.?labels[?'${key}'].orValue('')`;
 
 const HAS_KEPT_FIELDS = `object.metadata.?annotations.orValue({}).exists(key, key.startsWith('${KEY_PREFIX}'))`;
 
@@ -124,28 +121,22 @@ function rulesOfValidate(of: Collection): RuleWithOperations[] {
   ];
 }
 
-/** A write that needs no conversion and has no trace of one is safe, also while no pod runs. */
-function conditionsOfProtect(of: CustomResource<KubeObject>): MatchCondition[] {
-  if (storageVersionOf(of) !== of.version) return [];
-  const expression = [
-    `request.resource.version != '${of.version}'`,
-    "request.?subResource.orValue('') == 'scale'",
-    `${labelOf(STAND_IN_LABEL)} != ''`,
-    `(oldObject != null && ${labelOf(STAND_IN_LABEL, "oldObject")} != '')`,
-    HAS_KEPT_FIELDS,
-  ].join(" || ");
-  return [{ name: "involves-conversion", expression }];
-}
+/** Finalizers can be removed while no pod runs. */
+const conditionsOfProtect: MatchCondition[] = [
+  {
+    name: "changes-content",
+    expression: `oldObject == null || ${["?spec", "?status", "metadata.?labels", "metadata.?annotations"].map((path) => `object.${path} != oldObject.${path}`).join(" || ")}`,
+  },
+];
 
 const hasManager = (object: string, condition: string): string =>
   `${object}.metadata.?managedFields.orValue([]).exists(entry, ${condition})`;
 
-/** A request does not say whether it is an apply. */
 const conditionsOfApply: MatchCondition[] = [
-  { name: "is-applied", expression: hasManager("object", "entry.operation == 'Apply'") },
   {
     name: "involves-conversion",
-    expression: `${HAS_KEPT_FIELDS} || ${hasManager("oldObject", "entry.apiVersion != object.apiVersion")}`,
+    // A request does not say whether it is an apply.
+    expression: `${HAS_KEPT_FIELDS} || (${hasManager("object", "entry.operation == 'Apply'")} && ${hasManager("oldObject", "entry.apiVersion != object.apiVersion")})`,
   },
 ];
 
@@ -183,14 +174,14 @@ function matchOf(
     return {
       rules: [{ ...ruleOf(of, versionNamesOf(of), ["", "status"]), operations: ["UPDATE"] }],
       matchConditions: conditionsOfApply,
-      // Such an apply needs conversions, and so fails anyway while no pod runs.
+      // While no pod runs, "protect" refuses what this would correct.
       failurePolicy: "Ignore",
     };
   if (hook === "protect")
     return {
       // Every version is named, so that the API server sends the object as its client wrote it.
       rules: [ruleOf(of, versionNamesOf(of), ["", "status", "scale"])],
-      matchConditions: conditionsOfProtect(of as CustomResource<KubeObject>),
+      matchConditions: conditionsOfProtect,
     };
   return {
     rules: hook === "validate" ? rulesOfValidate(of) : [ruleOf(of, [of.version], [""])],

@@ -5,7 +5,7 @@ import { warnOnce } from "../check-arguments.ts";
 import type { Client } from "../client.ts";
 import { versionsOf } from "../custom-resource.ts";
 import type { Installation, Webhook } from "../installation.ts";
-import type { ConversionFailures } from "./conversion-failures.ts";
+import type { ConversionWebhook } from "./conversion-webhook.ts";
 import { isPlain, type Operator } from "./definition.ts";
 import {
   hooksOf,
@@ -54,26 +54,18 @@ export function addWebhooks(
       );
     return undefined;
   }
-  let failures: ConversionFailures | undefined;
-  const conversion = async (): Promise<Webhook> => {
-    const [{ conversionWebhook }, { ConversionFailures }] = await Promise.all([
-      import("./conversion-webhook.ts"),
-      import("./conversion-failures.ts"),
-    ]);
-    return conversionWebhook(operator.of, (object, error) => {
-      failures ??= new ConversionFailures(client);
-      failures.report(object, error);
-    });
-  };
+  let conversion: ConversionWebhook | undefined;
   const versions = versionsOf(operator.of).map(({ name }) => name);
   const added = hooks.map((hook) => {
     const path = pathOf(operator, hook);
     const answer: Webhook = async (review) => {
-      const webhook =
-        hook === "convert"
-          ? await conversion()
-          : (await import("./admission.ts")).admissionWebhook(client, operator, hook);
-      return await measure(path, () => webhook(review));
+      if (hook === "convert") {
+        const { ConversionWebhook } = await import("./conversion-webhook.ts");
+        conversion ??= new ConversionWebhook(client, operator.of);
+        return await measure(path, () => conversion!.answer(review));
+      }
+      const { admissionWebhook } = await import("./admission.ts");
+      return await measure(path, () => admissionWebhook(client, operator, hook)(review));
     };
     return { path, versions, answer };
   });
@@ -81,7 +73,7 @@ export function addWebhooks(
   return {
     [Symbol.dispose]() {
       for (const webhook of added) installation.webhooks.delete(webhook);
-      void failures?.stop();
+      void conversion?.stop();
     },
   };
 }

@@ -1,4 +1,4 @@
-// Generates two versions of a schema, the conversions between them, and their values. Each string
+// Generates two or three versions of a schema, the conversions between them, and their values. Each string
 // of a value is unique, so that a test can follow it through any conversion.
 
 // biome-ignore lint/suspicious/noExplicitAny: the values' types are generated
@@ -7,10 +7,10 @@ type Schema = Record<string, unknown>;
 type Convert = (value: Value) => Value;
 
 /** The indexes of the two versions. */
-export type Side = 0 | 1;
+type Side = 0 | 1;
 
 /** How some fields of an object differ between the versions. */
-export interface Change {
+interface Change {
   readonly name: string;
   readonly properties: readonly [Schema, Schema];
   /** From each side to the other. They take the object, and return their own fields. */
@@ -18,7 +18,73 @@ export interface Change {
   generate(side: Side): Value;
 }
 
+/** The versions of a spec, oldest first. */
+export interface Lineage {
+  readonly schemas: readonly Schema[];
+  /** `up` and `down` between each version and the next. */
+  readonly steps: readonly (readonly [Convert, Convert])[];
+  generate(version: number): Value;
+}
+
+/** A limit that only one version has: its schemas without and with it, and a value on each side. */
+interface Bound {
+  readonly schemas: readonly [Schema, Schema];
+  readonly within: (token: () => string) => Value;
+  readonly beyond: (token: () => string) => Value;
+  readonly allows: (value: Value) => boolean;
+  /** The nearest value within it. */
+  readonly clamp: Convert;
+}
+
 const text = { type: "string" };
+
+const texts = { type: "array", items: text };
+
+const bounds: readonly ((limit: number) => Bound)[] = [
+  (limit) => ({
+    schemas: [text, { ...text, maxLength: limit }],
+    within: (token) => token(),
+    beyond: (token) => token().padEnd(limit + 1, "-"),
+    allows: (value) => value.length <= limit,
+    clamp: () => "long",
+  }),
+  (limit) => ({
+    schemas: [{ type: "integer" }, { type: "integer", maximum: limit * 1000 }],
+    within: () => limit,
+    beyond: () => limit * 1000 + 1,
+    allows: (value) => value <= limit * 1000,
+    clamp: () => limit * 1000,
+  }),
+  (limit) => ({
+    schemas: [texts, { ...texts, maxItems: limit }],
+    within: (token) => [token()],
+    beyond: (token) => Array.from({ length: limit + 1 }, token),
+    allows: (value) => value.length <= limit,
+    clamp: (value) => value.slice(0, limit),
+  }),
+  () => ({
+    schemas: [
+      { ...text, enum: ["public", "private", "vault"] },
+      { ...text, enum: ["public", "private"] },
+    ],
+    within: () => "private",
+    beyond: () => "vault",
+    allows: (value) => value !== "vault",
+    clamp: () => "private",
+  }),
+];
+
+/** Gives each object of the schema that has fields one more. */
+function withField(schema: Value, name: string): Schema {
+  const inner = (each: Value): Value => each && withField(each, name);
+  const { items, additionalProperties, properties } = schema;
+  return {
+    ...schema,
+    ...(items && { items: inner(items) }),
+    ...(additionalProperties && { additionalProperties: inner(additionalProperties) }),
+    ...(properties && { properties: { ...mapValues(properties, inner), [name]: text } }),
+  };
+}
 
 const mapValues = (record: Value, convert: Convert): Value =>
   record && Object.fromEntries(Object.entries(record).map(([key, each]) => [key, convert(each)]));
@@ -30,7 +96,7 @@ const flipped = ({ name, properties, convert, generate }: Change): Change => ({
   generate: (side) => generate(side ? 0 : 1),
 });
 
-export const schemaOf = ({ properties }: Change, side: Side): Schema => ({
+const schemaOf = ({ properties }: Change, side: Side): Schema => ({
   type: "object",
   properties: properties[side],
 });
@@ -38,8 +104,12 @@ export const schemaOf = ({ properties }: Change, side: Side): Schema => ({
 export class Evolution {
   /** Makes the next string or map nearly as large as an object can be. */
   inflates = false;
-  /** Makes strings that one version refuses, or for which a conversion throws. */
+  /** Makes values that are beyond the bound of another version. */
   spoils = false;
+  /** How many of these it has made, and how many of them no conversion maps. */
+  readonly spoiled = { all: 0, unmapped: 0 };
+  /** Whether a version has a bound that no conversion keeps. */
+  hasUnmappedBound = false;
   readonly #random: () => number;
   #count = 0;
 
@@ -59,8 +129,56 @@ export class Evolution {
     return `t${this.#count++}`;
   }
 
+  /** A third version moves all fields into an object, adds one to each object, and has more changes. */
+  lineage(count: 2 | 3): Lineage {
+    const first = this.#object(2);
+    const schemas = [schemaOf(first, 0), schemaOf(first, 1)];
+    if (count === 2)
+      return { schemas, steps: [first.convert], generate: (each) => first.generate(each as Side) };
+    const second = this.#object(1);
+    const added = this.#field();
+    const moved = withField(schemas[1], added);
+    const withAdded = (value: Value, schema: Value): Value => {
+      if (Array.isArray(value)) return value.map((item) => withAdded(item, schema.items));
+      if (typeof value !== "object") return value;
+      const members = Object.entries(value).map(([name, member]) => [
+        name,
+        withAdded(member, schema.properties?.[name] ?? schema.additionalProperties),
+      ]);
+      if (schema.properties && this.below(3) === 0) members.push([added, this.token()]);
+      return Object.fromEntries(members);
+    };
+    const pick = (spec: Value, properties: Schema): Value =>
+      Object.fromEntries(Object.keys(properties).map((name) => [name, spec[name]]));
+    const early = (convert: Convert) => (spec: Value) => ({
+      ...convert(spec),
+      ...pick(spec, second.properties[0]),
+    });
+    const objectOf = (...parts: Schema[]): Schema => ({
+      type: "object",
+      properties: Object.assign({}, ...parts),
+    });
+    return {
+      schemas: [
+        ...first.properties.map((each) => objectOf(each, second.properties[0])),
+        { ...objectOf({ moved }, second.properties[1]), required: ["moved"] },
+      ],
+      steps: [
+        [early(first.convert[0]), early(first.convert[1])],
+        [
+          (spec) => ({ moved: pick(spec, first.properties[1]), ...second.convert[0](spec) }),
+          (spec) => ({ ...pick(spec.moved, first.properties[1]), ...second.convert[1](spec) }),
+        ],
+      ],
+      generate: (version) =>
+        version < 2
+          ? { ...first.generate(version as Side), ...second.generate(0) }
+          : { moved: withAdded(first.generate(1), moved), ...second.generate(1) },
+    };
+  }
+
   /** An object with a few changes, and one field that both versions have. */
-  object(depth: number): Change {
+  #object(depth: number): Change {
     const changes = [this.#same(), ...this.#times(1 + this.below(3), () => this.#change(depth))];
     const merged = (parts: Value[]): Value => Object.assign({}, ...parts);
     const converter = (side: Side) => (object: Value) =>
@@ -98,6 +216,7 @@ export class Evolution {
       () => this.#renamed(),
       () => this.#defaulted(),
       () => this.#narrowed(),
+      () => flipped(this.#narrowed()),
     ];
     const nested = [
       (inner: Change) => this.#nested(inner),
@@ -109,7 +228,7 @@ export class Evolution {
       (inner: Change) => this.#listForMap(inner),
     ];
     const isNested = depth > 0 && this.below(3) > 0;
-    const change = isNested ? this.pick(nested)(this.object(depth - 1)) : this.pick(flat)();
+    const change = isNested ? this.pick(nested)(this.#object(depth - 1)) : this.pick(flat)();
     return this.below(3) ? change : flipped(change);
   }
 
@@ -153,21 +272,24 @@ export class Evolution {
     return this.#mapped("renamed", fields, [text, text], [same, same], () => this.token());
   }
 
-  /** The second version allows fewer values. Its conversion either throws, or does not notice. */
+  /** The second version allows fewer values. Its conversion maps the others, throws, or passes them. */
   #narrowed(): Change {
-    const field = this.#field();
-    const throws = this.below(2) === 0;
+    const { schemas, within, beyond, allows, clamp } = this.pick(bounds)(12 + this.below(90));
+    const reaction = this.pick(["maps", "throws", "passes"]);
+    this.hasUnmappedBound ||= reaction !== "maps";
     const narrow: Convert = (value) => {
-      if (throws && value.length > 12) throw new Error("too long");
-      return value;
+      if (allows(value) || reaction === "passes") return value;
+      if (reaction === "throws") throw new Error("beyond the bound");
+      return clamp(value);
     };
-    return this.#mapped(
-      "narrowed",
-      [field, field],
-      [text, { ...text, maxLength: 12 }],
-      [narrow, (value) => value],
-      (side) => this.token() + (this.spoils && side === 0 ? "-".repeat(12) : ""),
-    );
+    const field = this.#field();
+    const fields = [field, this.below(2) ? field : this.#field()] as const;
+    return this.#mapped("narrowed", fields, schemas, [narrow, (value) => value], (side) => {
+      if (!this.spoils || side === 1) return within(() => this.token());
+      this.spoiled.all++;
+      if (reaction !== "maps") this.spoiled.unmapped++;
+      return beyond(() => this.token());
+    });
   }
 
   #onlyInSecond(name: string, schema: Schema, generate: () => Value): Change {

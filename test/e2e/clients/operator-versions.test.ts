@@ -1,8 +1,9 @@
 // The life of the guide's operator in pods: it replaces an earlier guide's, is restarted with its
-// cluster, moves its storage to v2, and retires v1. A second life needs nothing but kubectl.
+// cluster, moves its storage to v2, and retires v1. A second life needs nothing but kubectl, and
+// others begin with the package of an earlier release.
 //
 // @long
-// @peers upstream
+// @peers upstream releases
 // @reads docs/operators.md src/client/operator/ src/client/custom-resource.ts
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -26,6 +27,7 @@ import { eventually } from "../../../src/testing/until.ts";
 import { ok, TestCluster, until } from "../support/cluster.ts";
 import { ComponentCluster } from "../support/components.ts";
 import { saveGuideProject } from "../support/guide-operator.ts";
+import { checkOutRelease, releaseInHistory, usedReleases } from "../support/release.ts";
 import { upstream, upstreamProgram } from "../support/upstream.ts";
 
 interface Greeting extends KubeObject {
@@ -52,14 +54,22 @@ const patiently = { timeout: 100_000 };
 type Edit = [from: RegExp | string, to: string];
 type Edits = Record<string, Edit[]>;
 
+interface Deploying {
+  page?: string;
+  /** The directory of the package. */
+  kubun?: string;
+  /** Runs between the apply and the wait for its rollout. */
+  meanwhile?(): Promise<void>;
+}
+
 /** Returns the file of the manifests. */
 async function deploy(
   platform: Platform,
   step: string,
   edits: Edits,
-  page?: string,
+  { page, kubun, meanwhile }: Deploying = {},
 ): Promise<string> {
-  const cwd = saveGuideProject(join(platform.dir, step), page);
+  const cwd = saveGuideProject(join(platform.dir, step), page, kubun);
   const read = (file: string): string => readFileSync(join(cwd, file), "utf8");
   for (const [file, ofFile] of Object.entries(edits))
     for (const [from, to] of ofFile) {
@@ -77,6 +87,7 @@ async function deploy(
   const file = join(cwd, "all.json");
   writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
   await platform.kubectl(["apply", "--server-side", "-f", file]);
+  await meanwhile?.();
   const { namespace = "default" } = deployment.metadata;
   await platform.kubectl([
     "-n",
@@ -104,7 +115,7 @@ async function live(platform: Platform): Promise<void> {
   };
   const twoReplicas: Edits = { "manifests.ts": [["image:", "replicas: 2, image:"]] };
 
-  await deploy(platform, "earlier", {}, EARLIER_GUIDE);
+  await deploy(platform, "earlier", {}, { page: EARLIER_GUIDE });
   await admin.apply("v1/Secret", { metadata: { name: "key" }, stringData: { key: "1" } });
   await say(v1, "one version");
   // Nobody but the operator writes this one again.
@@ -182,10 +193,6 @@ const extended = (...more: Edit[]): Edits => ({
   "greetings.ts": [
     ["    if (old?.spec", '    if (spec.copies % 2 === 0) return "copies must be odd";\n$&'],
     ["async finalize(greeting) {", "$&\nawait Bun.sleep(1000);"],
-    [
-      "async finalize(greeting) {",
-      '$&\nif (greeting.spec.text === "Large" && !greeting.spec.readers[0].note) throw new Error("lost");',
-    ],
   ],
   "resource.ts": [
     [
@@ -218,10 +225,13 @@ const extended = (...more: Edit[]): Edits => ({
   ],
 });
 
-async function liveWithKubectl(platform: Platform): Promise<void> {
+const [V1, V2] = ["greetings.v1.example.com", "greetings.v2.example.com"] as const;
+const ENFORCE = "pod-security.kubernetes.io/enforce";
+
+/** The commands of a user who has only kubectl. */
+function commandsOf(platform: Platform) {
   const kubectl = (...args: string[]) => platform.kubectl(args);
   const inOps = (...args: string[]) => kubectl("-n", "ops", ...args);
-  const [V1, V2] = ["greetings.v1.example.com", "greetings.v2.example.com"] as const;
   const specOf = async (kind: string, name = "hi"): Promise<object> =>
     JSON.parse(await kubectl("get", kind, name, "-o", "json")).spec;
   const merge = (kind: string, name: string, change: object) =>
@@ -244,17 +254,29 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
     eventually(async () =>
       expect(await kubectl("get", "configmap/hi", "-o", "jsonpath={.data.text}")).toBe(text),
     );
+  const applyNamespace = () => {
+    const file = join(platform.dir, "ops.json");
+    const metadata = { name: "ops", labels: { [ENFORCE]: "privileged" } };
+    writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata }));
+    return kubectl("apply", "-f", file);
+  };
+  return { kubectl, inOps, specOf, merge, patch, apply, expectText, applyNamespace };
+}
 
+async function liveWithKubectl(platform: Platform): Promise<void> {
+  const { kubectl, inOps, specOf, merge, patch, apply, expectText, applyNamespace } =
+    commandsOf(platform);
+  await applyNamespace();
   const first = await deploy(
     platform,
     "first",
     extended(["of: greetingsV1,", "$& storage: true,"]),
   );
-  const readers = [{ name: "ann", note: "first" }, { name: "bob" }];
+  const readers = [{ name: "ann" }, { name: "bob", note: "second" }];
   await until("the webhooks", () => apply("v2", "hi", { text: "Hello", readers }, "new"));
   await patch(V1, { to: "eve" });
   await expect(patch(V1, { to: null })).rejects.toThrow("hidden part of spec.readers");
-  const edited = [{ name: "eve", note: "first" }, { name: "bob" }];
+  const edited = [{ name: "eve" }, readers[1]];
   expect(await specOf(V2)).toEqual({ text: "Hello", copies: 1, readers: edited });
   const large = { text: "Large", readers: [{ name: "ann", note: "x".repeat(300_000) }] };
   await expect(apply("v2", "large", large, "new")).rejects.toThrow("the limit is 262144");
@@ -274,9 +296,7 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
   await patch(V2, { text: "Upgraded" });
   await expectText("Upgraded");
   expect(await specOf(V2)).toEqual({ text: "Upgraded", copies: 3, readers: edited });
-  await apply("v2", "large", large, "new");
-  expect(await kubectl("get", V1, "--show-labels")).toMatch(/large.*conversion=ReadOnly/);
-  await expect(kubectl("label", V1, "large", "a=b")).rejects.toThrow("cannot be converted");
+  await expect(apply("v2", "large", large, "new")).rejects.toThrow("the limit is 262144");
 
   // An apply removes a field that v1 lacks, although the object has a manager of v1.
   await apply(
@@ -301,13 +321,12 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
     style: { color: "red" },
   });
 
-  // An apply that makes an object fit the version of another manager loses nothing that it has.
-  await apply("v1", "shrunk", { text: "Shrunk" }, "old");
-  const small = { text: "Shrunk", style: { color: "red" } };
-  await apply("v2", "shrunk", { ...large, ...small }, "new");
-  await expect(apply("v2", "shrunk", small, "new")).rejects.toThrow("would lose spec.style");
-  await merge(V2, "shrunk", { spec: { readers: null } });
-  await apply("v2", "shrunk", small, "new");
+  // An apply does not disturb the list of another version's manager, which can drop a part of it.
+  await apply("v2", "listed", { text: "Listed", readers, style: { color: "red" } }, "new");
+  for (const text of ["Listed", "Listed"]) await apply("v1", "listed", { text }, "old");
+  expect(await specOf(V2, "listed")).toMatchObject({ readers, style: { color: "red" } });
+  await apply("v2", "listed", { text: "Listed", readers }, "new");
+  expect(await specOf(V2, "listed")).toEqual({ text: "Listed", copies: 1, readers });
 
   await inOps("set", "env", `deployment/${NAME}`, "KUBUN_OPERATOR_WEBHOOKS_ONLY=1");
   await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
@@ -329,31 +348,81 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
   await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
   await expectText("Local");
 
-  // After a rollback, these are too large for the storage version. "large" goes with the CRD.
-  const finalizersOf = (name: string) =>
-    kubectl("get", V2, name, "-o", "jsonpath={.metadata.finalizers[*]}");
-  const held = [
-    [V1, "held1"],
-    [V2, "held2"],
-  ] as const;
-  const [own, other] = [`operator.kubun.dev/${NAME}`, "example.com/backup"];
-  for (const [, name] of held) {
-    await apply("v2", name, large, "new");
-    await merge(V2, name, { metadata: { finalizers: [own, other] } });
-  }
   await kubectl("apply", "--server-side", "-f", first);
   await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
-  for (const [kind, name] of held) {
-    await kubectl("delete", kind, name, "--wait=false");
-    await eventually(async () => expect(await finalizersOf(name)).toBe(other));
-    expect(await specOf(V2, name)).toEqual({ ...large, copies: 1 });
-    await merge(kind, name, { metadata: { finalizers: null } });
-  }
+  expect(await specOf(V2)).toEqual({ text: "Local", copies: 3, readers: edited });
 
   await kubectl("delete", "-f", first, "--timeout=100s");
   expect(
-    await kubectl("get", "crd,namespace,clusterrole,validatingwebhookconfiguration", "-o", "name"),
-  ).not.toMatch(/greeting|\/ops/);
+    await kubectl("get", "crd,clusterrole,validatingwebhookconfiguration", "-o", "name"),
+  ).not.toMatch(/greeting/);
+  expect(await kubectl("get", "namespace/ops", "--show-labels")).toMatch(/Active.*\/enforce=/);
+}
+
+/** An operator for one namespace migrates no storage, so its objects stay in both versions. */
+async function liveAfter(platform: Platform, release: string): Promise<void> {
+  const { kubectl, inOps, specOf, merge, apply, applyNamespace } = commandsOf(platform);
+  await using earlier = await checkOutRelease(usedReleases[release]!);
+  const kubun = earlier.dir;
+  const project = (...more: Edit[]): Edits => {
+    const edits = extended(
+      ["to: text.optional(),", "to: text.max(9).optional(), legacy: text.optional(),"],
+      ...more,
+    );
+    edits["greetings.ts"]!.push(["  of: greetings,", '$& namespace: "default",']);
+    return { ...edits, "main.ts": [['namespace: "default"', 'namespace: "ops"']] };
+  };
+  const readers = [{ name: "ann", note: "first" }, { name: "bob" }];
+  const signWith = { name: "a", key: "k", optional: true };
+  const hidden = { text: "New", readers, signWith, style: { font: "serif", color: "red" } };
+  const names: string[] = [];
+  const store = async (suffix: string): Promise<void> => {
+    await until("the webhooks", () => apply("v2", `new-${suffix}`, hidden, "new"));
+    await merge(V1, `new-${suffix}`, { spec: { text: "Edited" } });
+    await apply("v1", `old-${suffix}`, { text: "Old", to: "eve", legacy: "kept" }, "old");
+    names.push(`new-${suffix}`, `old-${suffix}`);
+  };
+  const specsIn = (kind: string) => Promise.all(names.map((name) => specOf(kind, name)));
+
+  await applyNamespace();
+  await deploy(platform, "v1", project(["of: greetingsV1,", "$& storage: true,"]), { kubun });
+  await store("v1");
+  const last = await deploy(platform, "v2", project(), { kubun });
+  await store("v2");
+  await apply("v2", "long", { text: "Long", readers: [{ name: "maximiliane" }] }, "new");
+  const before = [await specsIn(V1), await specsIn(V2)] as const;
+  expect(before[1][0]).toEqual({ ...hidden, text: "Edited", copies: 1 });
+  expect(before[0][3]).toMatchObject({ legacy: "kept" });
+
+  const upgraded = await deploy(platform, "upgraded", project(), {
+    async meanwhile() {
+      await until("the new pod's log", async () => {
+        const log = await inOps("logs", `--selector=app=${NAME}`, "--tail=-1");
+        return /cannot convert default\/long .*make down map it/.test(log);
+      });
+      expect(await specOf(V2, "long")).toMatchObject({ readers: [{ name: "maximiliane" }] });
+      await until("the repair", () => merge(V2, "long", { spec: { readers: [{ name: "max" }] } }));
+    },
+  });
+  await eventually(async () => expect([await specsIn(V1), await specsIn(V2)]).toEqual([...before]));
+  for (const name of names) await kubectl("annotate", V2, name, "written=again");
+  expect([await specsIn(V1), await specsIn(V2)]).toEqual([...before]);
+  const tooLong = merge(V2, "long", { spec: { readers: [{ name: "maximiliane" }] } });
+  await expect(tooLong).rejects.toThrow("make down map it");
+
+  await kubectl("apply", "--server-side", "-f", last);
+  await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
+  await eventually(async () => expect(await specsIn(V2)).toEqual(before[1]));
+  // 0.10.0 cannot read the annotation, and so not what only v1 has.
+  if (release !== "0.10.0") expect(await specsIn(V1)).toEqual(before[0]);
+
+  await kubectl("apply", "--server-side", "-f", upgraded);
+  await inOps("rollout", "status", `deployment/${NAME}`, "--timeout=100s");
+  await eventually(async () => expect([await specsIn(V1), await specsIn(V2)]).toEqual([...before]));
+  const policies = "validatingadmissionpolicy,validatingadmissionpolicybinding";
+  await kubectl("delete", policies, `${NAME}.ops`, "--ignore-not-found");
+  await kubectl("delete", "-f", upgraded, "--timeout=100s");
+  await kubectl("delete", "namespace/ops", "--wait=false");
 }
 
 const lives = [
@@ -361,30 +430,35 @@ const lives = [
   ["installed, edited, scaled, upgraded and removed with kubectl alone", liveWithKubectl],
 ] as const;
 
-test.each(lives)(
-  "the guide's operator is %s on kubun",
-  async (_, live) => {
-    await using cluster = await TestCluster.up();
-    const kubun = async (...args: string[]): Promise<void> =>
-      expect(await cluster.kubun([...args, `--data-dir=${cluster.dataDir}`])).toMatchObject({
-        code: 0,
-      });
-    await live({
-      dir: cluster.dir,
-      kubeconfig: join(cluster.dataDir, "admin.kubeconfig"),
-      kubectl: (args) => cluster.kubectl(args),
-      async ship(project, { spec }, step) {
-        spec.template.spec!.containers[0]!.image = `${NAME}:${step}`;
-        await kubun("image", "build", project, "-t", `${NAME}:${step}`);
-      },
-      async restart() {
-        await kubun("down");
-        await cluster.start();
-      },
+async function onKubun(live: (platform: Platform) => Promise<void>): Promise<void> {
+  await using cluster = await TestCluster.up();
+  const kubun = async (...args: string[]): Promise<void> =>
+    expect(await cluster.kubun([...args, `--data-dir=${cluster.dataDir}`])).toMatchObject({
+      code: 0,
     });
-  },
-  600_000,
-);
+  await live({
+    dir: cluster.dir,
+    kubeconfig: join(cluster.dataDir, "admin.kubeconfig"),
+    kubectl: (args) => cluster.kubectl(args),
+    async ship(project, { spec }, step) {
+      spec.template.spec!.containers[0]!.image = `${NAME}:${step}`;
+      await kubun("image", "build", project, "-t", `${NAME}:${step}`);
+    },
+    async restart() {
+      await kubun("down");
+      await cluster.start();
+    },
+  });
+}
+
+test.each(lives)("the guide's operator is %s on kubun", (_, live) => onKubun(live), 600_000);
+
+for (const release of ["0.10.0", "0.11.0"])
+  test.skipIf(lacks(await releaseInHistory(usedReleases[release]!)))(
+    `an operator of ${release} is upgraded and rolled back, with objects stored in two versions`,
+    () => onKubun((platform) => liveAfter(platform, release)),
+    600_000,
+  );
 
 test.skipIf(lacks(upstreamProgram("kube-apiserver"))).each(lives)(
   "the guide's operator is %s on upstream's API server",

@@ -20,11 +20,14 @@ const greetings = collection<KubeObject & { spec: object }>(
 );
 const patiently = { timeout: 100_000 };
 
-/** Returns the project's directory. */
-export function saveGuideProject(parent: string, page = "docs/operators.md"): string {
+/**
+ * Returns the project's directory.
+ * @param kubun the directory of the package that it imports
+ */
+export function saveGuideProject(parent: string, page = "docs/operators.md", kubun = root): string {
   const project = join(parent, "greeting-operator");
   mkdirSync(join(project, "node_modules"), { recursive: true });
-  symlinkSync(root, join(project, "node_modules/kubun"));
+  symlinkSync(kubun, join(project, "node_modules/kubun"));
   symlinkSync(join(root, "node_modules/zod"), join(project, "node_modules/zod"));
   saveGuideFiles(page, project);
   return project;
