@@ -1,9 +1,9 @@
 // Network namespaces that are attached to a node's bridge as a pod's is, but have no process and no
 // API object. They end with this process at the latest.
+import { closeSync } from "node:fs";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { type CniCall, NETWORK_NAME } from "../../../network/cni.ts";
 import { IpRoute } from "../../../network/iproute.ts";
-import { closeDescriptor } from "../../../platform/ffi.ts";
 import { openNetworkNamespace } from "../../../platform/linux/netns.ts";
 import { addressesAndLinks } from "../../../runtime/cni/attachments.ts";
 import { inProcessBridgePlugin } from "../../../runtime/cni/bridge/plugin.ts";
@@ -36,7 +36,7 @@ export async function attachNamespace(
   const config = { ...network.plugins[0]!, name: network.name };
   const plugin = network.name === NETWORK_NAME && inProcessBridgePlugin(config, "allocateLast");
   if (!plugin) return undefined;
-  const netns = `/proc/self/fd/${cleanup.adopt(openNetworkNamespace(), closeDescriptor)}`;
+  const netns = `/proc/self/fd/${cleanup.adopt(openNetworkNamespace(), closeSync)}`;
   const call: CniCall = {
     command: "ADD",
     containerId: `probe-${name}`,
