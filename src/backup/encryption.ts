@@ -102,3 +102,19 @@ export async function editEncrypted(
   }
   return changes;
 }
+
+/** Applies `edit` to the objects at some paths, also to the encrypted ones whose key is at hand. */
+export async function editAll(
+  objects: readonly StoredObject[],
+  cluster: ClusterSpec,
+  dataDir: string,
+  isAffected: (path: string) => boolean,
+  edit: (object: StoredObject) => StoredObject,
+  onFailure: (error: Error) => void = () => {},
+): Promise<StoredObject[]> {
+  const prefix = storePrefixOf(cluster);
+  const encrypted = objects.filter((o) => isEncrypted(o) && isAffected(relativeKeyOf(o, prefix)));
+  // A KMS that is down must not prevent a restore.
+  const changes = await editEncrypted(encrypted, cluster, dataDir, edit).catch(onFailure);
+  return objects.map((object) => changes?.get(object) ?? edit(object));
+}

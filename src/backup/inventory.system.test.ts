@@ -65,7 +65,6 @@ test("only a bound volume that belongs in the data directory can be lost", async
   const volumes = await inventory();
   expect(volumes).toEqual({
     held: ["pvc-a", "pvc-b_old"],
-    absent: ["pvc-b", "pvc-joined", "pvc-released", "nfs", "disk"],
     lost: ["pvc-b"],
   });
   const summary = new Summary();

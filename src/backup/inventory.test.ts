@@ -82,7 +82,6 @@ test("a bound volume without a directory is lost on this machine, and fetched fr
   const volumes = await volumesOf(survey, dir);
   expect(volumes).toEqual({
     held: ["pvc-here", "pvc-waiting"],
-    absent: "pvc-deleted pvc-lost pvc-far pvc-released pvc-homeless static damaged".split(" "),
     lost: ["pvc-lost"],
   });
   expect(survey.farVolumes(volumes.held)).toEqual([
@@ -101,7 +100,6 @@ describe("in a kind cluster", () => {
     const objects = [atPath("used", "/data"), atPath("unused", "/other")];
     expect(await volumesOf(await surveyOf(objects, dir, cluster), dir, cluster)).toEqual({
       held: ["first-2:/data", "used"],
-      absent: ["unused", "first:/data", "first:/other", "first-2:/other"],
       lost: [],
     });
     expect((await volumesOf(await surveyOf(objects, dir), dir)).held).toEqual([]);
@@ -197,6 +195,6 @@ describe("with encryption at rest", () => {
     const survey = await surveyWith(...paths.map(unreadable));
     expect([survey.needsImage(["x:1"]), [...survey.hostPaths]]).toEqual([true, [["/", true]]]);
     expect(survey.namespaceUids.map(([name]) => name)).toEqual(["shop", "secret"]);
-    expect([survey.realNodes, survey.volumes([]).absent]).toEqual([[], ["pvc-a"]]);
+    expect(survey.realNodes).toEqual([]);
   });
 });

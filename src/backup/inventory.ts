@@ -23,7 +23,6 @@ import { volumeDirsOf } from "./missing.ts";
 import { provisionedDirectoryOf } from "./provisioned.ts";
 import type { MachineSources } from "./read-volumes.ts";
 import { decodeStoredObject } from "./separate.ts";
-import type { Inventory } from "./state.ts";
 import { hostPathName } from "./volume-sources.ts";
 
 const VOLUME_KEY = "persistentvolumes/";
@@ -110,7 +109,7 @@ export class Survey {
   }
 
   /** @param sources what will be read on this machine */
-  volumes(sources: MachineSources): Inventory & { lost: string[] } {
+  volumes(sources: MachineSources): { held: string[]; lost: string[] } {
     const held = new Set(sources.flatMap(([, each]) => each.flatMap(({ volumes }) => volumes)));
     const ownNodes = nodeNames(this.#cluster);
     const namesOf = (path: string): string[] =>
@@ -119,11 +118,10 @@ export class Survey {
       const path = volume?.spec.hostPath?.path;
       if (path && namesOf(path).some((each) => held.has(each))) held.add(name);
     }
-    const named = [...this.#volumes.keys(), ...this.#hostPaths.keys().flatMap(namesOf)];
     const lost = this.#provisionedBesides(held)
       .filter(({ node, isBound }) => isBound && node !== undefined && ownNodes.includes(node))
       .map(({ name }) => name);
-    return { held: [...held], absent: named.filter((name) => !held.has(name)), lost };
+    return { held: [...held], lost };
   }
 
   /** @param held the names of the volumes on this machine */
@@ -133,7 +131,7 @@ export class Survey {
   }
 
   /** @param held the IDs and names of the images in the backup */
-  images(held: string[]): Inventory {
+  images(held: string[]): { held: string[]; absent: string[] } {
     const absent = [...this.#images].filter((name) => !held.some((each) => refersTo(name, each)));
     return { held, absent };
   }

@@ -128,5 +128,7 @@ export function volumeDirsOf(dir: DataDir, cluster: ClusterFile): string[] {
 /** Tells the user of a restore or clone about the volumes of other machines. */
 export function noteWaitingVolumes(dir: DataDir, note: (line: string) => void): void {
   for (const { message, remedy } of waitingVolumeProblems(dir))
-    note(`${message[0]!.toUpperCase()}${message.slice(1)}. Once the cluster runs, ${remedy}.`);
+    note(
+      `${message[0]!.toUpperCase()}${message.slice(1)}. Once the cluster runs, ${remedy}. A node's newer data is set aside, and 'kubun status' says where.`,
+    );
 }

@@ -9,7 +9,7 @@ import { type NodeHome, nodeHomes, volumesDirOf } from "../cluster/model/node-la
 import { decodeArchive, encodeArchive } from "./archive.ts";
 import { LocalImages } from "./images.ts";
 import { readVolumes } from "./read-volumes.ts";
-import { receiveVolume } from "./receive-volume.ts";
+import { type Destination, receiveVolume } from "./receive-volume.ts";
 import type { BackupPart } from "./state.ts";
 import { provisionedSources, volumeDirsIn } from "./volume-sources.ts";
 
@@ -29,7 +29,7 @@ export type NodeCall =
   | { method: "read"; args: ReadRequest }
   | { method: "list"; args: object }
   /** The upload is an archive with one volume. The result has lines for the user. */
-  | { method: "receive"; args: { upload: string; directory: string } };
+  | { method: "receive"; args: Destination & { upload: string } };
 
 export function listVolumes(home: NodeHome): VolumeList {
   const dir = volumesDirOf(home);
@@ -67,7 +67,7 @@ export async function* serveNodeCall(nodeDir: string, call: NodeCall): AsyncGene
     const file = uploadPath(nodeDir, call.args.upload);
     using _ = { [Symbol.dispose]: () => rmSync(file, { force: true }) };
     const parts = decodeArchive(createReadStream(file), "the upload");
-    const notes = await receiveVolume(volumesDirOf(home), call.args.directory, parts);
+    const notes = await receiveVolume(home, call.args, parts);
     yield Buffer.from(JSON.stringify(notes));
   } else throw new Error("invalid call");
 }

@@ -122,7 +122,7 @@ test("--keep deletes nothing unless the new backup is listed", async () => {
 });
 
 test("incomplete backups displace no complete one, and at most three stay", async () => {
-  const lost = { volumes: { held: [], absent: ["a"], lost: ["a"] } };
+  const lost = { volumes: { held: [], lost: ["a"] } };
   expect(await remaining(2, {}, {}, lost, lost, lost)).toEqual([1, 2, 4, 5]);
   expect(await remaining(9, {}, lost, lost, lost, lost, {})).toEqual([1, 3, 4, 5, 6]);
   expect(await remaining(2, {}, {}, lost, {})).toEqual([2, 3, 4]);
@@ -131,7 +131,7 @@ test("incomplete backups displace no complete one, and at most three stay", asyn
 test("--keep does not look at volumes or namespaces", async () => {
   const withOwn = (name: string): Partial<BackupHeader> => ({
     namespaceUids: [[name, name]],
-    volumes: { held: [name], absent: [], lost: [] },
+    volumes: { held: [name], lost: [] },
   });
   expect(await remaining(2, ...[..."abcde"].map(withOwn))).toEqual([4, 5]);
 });

@@ -15,7 +15,7 @@ import { userEncryptionConfig } from "../cluster/model/spec.ts";
 import { tryReadDir } from "../cluster/model/state-dir.ts";
 import type { ObjectBatch } from "../cluster/model/stored-object.ts";
 import { readObjects } from "../cluster/processes/read-objects.ts";
-import { copyDurably, isReadInPlace } from "../cluster/spec/copies.ts";
+import { copyDurably, copyNamedFiles, isReadInPlace } from "../cluster/spec/copies.ts";
 import { copyOf } from "../components/model/paths.ts";
 import { VERSION } from "../platform/version.ts";
 import { checkDecryptable, encryptionConfigOf } from "./encryption.ts";
@@ -144,6 +144,7 @@ export async function* readRestorableState(
   cluster: ClusterFile,
   options: ReadOptions,
 ): AsyncGenerator<BackupPart> {
+  await copyNamedFiles(cluster, dir.path);
   yield* readState(dir, cluster, options, async (batches) => {
     for (const { objects } of batches) await checkDecryptable(objects, cluster, dir.path);
     // A kind node may have taken new keys from a mount. A copy without that mount uses the spec's file.

@@ -206,15 +206,8 @@ export class TreeReader<Extra = never> {
       const followSymlinks = !isInVolume(text);
       let stats = (followSymlinks ? statSync : lstatSync)(hostPath, { bigint: true });
       const known = stats.isFile() && stats.nlink === 1n ? this.#known?.(path, stats) : undefined;
-      if (known) {
-        const entry: FileEntry = {
-          ...statusOf(path, stats),
-          kind: "file",
-          size: Number(stats.size),
-          ...known,
-        };
-        return yield entry;
-      }
+      if (known)
+        return yield { ...statusOf(path, stats), kind: "file", size: Number(stats.size), ...known };
       if (stats.isFile() || stats.isDirectory()) {
         fd = openSync(
           hostPath,

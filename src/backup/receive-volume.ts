@@ -1,14 +1,26 @@
-// Adds a volume to a node. Its directory appears only once all its data is on the disk.
+// Gives a node a volume. Its directory appears only once all its data is on the disk.
 import { existsSync, mkdirSync, renameSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
+import { type NodeHome, volumesDirOf } from "../cluster/model/node-layout.ts";
 import { errorCode } from "../platform/errors.ts";
 import { syncDirectory } from "../platform/files.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { readAtRest } from "./read-volumes.ts";
 import { type BackupPart, isFilePart } from "./state.ts";
+import { killUsers } from "./volume-writers.ts";
 import { syncFileSystem, TreeWriter } from "./write-tree.ts";
+
+export interface Destination {
+  directory: string;
+  /** Set if the node has the directory. Its data then moves to `setAsidePath` with this name. */
+  asideName?: string | undefined;
+}
+
+/** It is hidden, so that no backup takes it for a volume. */
+export const setAsidePath = (volumesDir: string, name: string): string =>
+  join(volumesDir, ".set-aside", name);
 
 /** Reads a directory as the volume that `receiveVolume` expects. */
 export async function* partsOfVolume(from: string, directory: string): AsyncGenerator<BackupPart> {
@@ -19,22 +31,35 @@ export async function* partsOfVolume(from: string, directory: string): AsyncGene
   }
 }
 
-function checkAbsent(volumesDir: string, directory: string): string {
-  const path = join(volumesDir, directory);
-  if (!/^\w[^/]*$/.test(directory)) throw new Error(`invalid volume ${JSON.stringify(directory)}`);
-  if (existsSync(path)) throw new Error(`${path} exists`);
-  makePrivateDirectory(volumesDir);
-  return path;
+/**
+ * A repeat sets nothing aside, because pods may have written to the backup's data since.
+ * @param from a directory of this machine, which is used up
+ */
+async function put(home: NodeHome, { directory, asideName }: Destination, from: string) {
+  const path = join(volumesDirOf(home), directory);
+  const aside = asideName && setAsidePath(volumesDirOf(home), asideName);
+  if (aside && !existsSync(aside)) {
+    mkdirSync(dirname(aside), { recursive: true, mode: 0o700 });
+    renameSync(path, aside);
+    syncDirectory(dirname(aside));
+  }
+  if (!existsSync(path)) renameSync(from, path);
+  else if (!aside) throw new Error(`${path} exists`);
+  syncDirectory(volumesDirOf(home));
+  if (aside) await killUsers(home, aside);
 }
 
 /** Returns lines for the user, about what could not be stored. */
 export async function receiveVolume(
-  volumesDir: string,
-  directory: string,
+  home: NodeHome,
+  to: Destination,
   parts: AsyncIterable<BackupPart>,
 ): Promise<string[]> {
-  const path = checkAbsent(volumesDir, directory);
-  const temporary = join(volumesDir, `.incoming-${directory.slice(0, 64)}`);
+  const { directory, asideName = directory } = to;
+  for (const name of [directory, asideName])
+    if (!/^\w[^/]*$/.test(name)) throw new Error(`invalid volume ${JSON.stringify(name)}`);
+  makePrivateDirectory(volumesDirOf(home));
+  const temporary = join(volumesDirOf(home), `.incoming-${directory.slice(0, 64)}`);
   await removeTree(temporary);
   mkdirSync(temporary, { mode: 0o700 });
   await using _ = { [Symbol.asyncDispose]: () => removeTree(temporary) };
@@ -42,24 +67,22 @@ export async function receiveVolume(
   for await (const part of parts) if (isFilePart(part)) writer.add(part);
   await writer.finish();
   syncFileSystem(temporary);
-  renameSync(join(temporary, RESTORED_VOLUMES_DIR, directory), path);
-  syncDirectory(volumesDir);
+  await put(home, to, join(temporary, RESTORED_VOLUMES_DIR, directory));
   return writer.losses.notes();
 }
 
 /** Like `receiveVolume`, from a directory of this machine, which may be used up. */
 export async function moveVolumeIn(
-  volumesDir: string,
-  directory: string,
+  home: NodeHome,
+  to: Destination,
   from: string,
 ): Promise<string[]> {
-  const path = checkAbsent(volumesDir, directory);
+  makePrivateDirectory(volumesDirOf(home));
   try {
-    renameSync(from, path);
+    await put(home, to, from);
+    return [];
   } catch (error) {
     if (errorCode(error) !== "EXDEV") throw error;
-    return await receiveVolume(volumesDir, directory, partsOfVolume(from, directory));
+    return await receiveVolume(home, to, partsOfVolume(from, to.directory));
   }
-  syncDirectory(volumesDir);
-  return [];
 }

@@ -26,12 +26,12 @@ import { readText } from "../platform/files.ts";
 import { REVISION_BUMP } from "../store/backup/create.ts";
 import { clusterFileForCopy, ownProvisioners } from "./adapt.ts";
 import { notePoliciesWithApiPort } from "./api-port.ts";
-import { editEncrypted } from "./encryption.ts";
+import { editAll } from "./encryption.ts";
 import { markingMissingData, relocatingVolumes } from "./missing.ts";
 import { jsonOf } from "./renumber.ts";
 import { sameMachineSettings } from "./same-machine.ts";
 import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
-import { Separation } from "./separation.ts";
+import { keepApart } from "./separation.ts";
 import type { BackupHeader } from "./state.ts";
 
 type Note = (line: string) => void;
@@ -48,13 +48,10 @@ export const restoredRevision = (revision: number, { takenAt }: BackupHeader): n
   REVISION_BUMP +
   Math.max(0, Date.now() - Date.parse(takenAt) || 0) * WRITES_PER_MILLISECOND;
 
-/**
- * Finds a cluster on this machine that has the same ID or CA as the restored cluster, and returns
- * its data directory. `dir` already has the backup's files.
- */
-export function findOriginal(dir: DataDir, { id }: ClusterFile): string | undefined {
-  const caOf = (path: string): string | undefined => readText(join(path, "pki/ca.crt"));
-  const ca = caOf(dir.path);
+export const caOf = (dataDir: string): string | undefined => readText(join(dataDir, "pki/ca.crt"));
+
+/** The data directory of a cluster on this machine that has a backup's ID or CA. */
+export function findOriginal(id: string, ca: string | undefined): string | undefined {
   const readable = knownClusters().filter(
     ({ state, cluster }) => cluster && state !== "orphaned" && (isRoot() || !cluster.owner),
   );
@@ -115,21 +112,6 @@ function noteChanges(paths: readonly string[], planes: readonly string[], note: 
     );
 }
 
-/** Applies `edit` to the objects at some paths, also to the encrypted ones whose key is at hand. */
-async function editAll(
-  objects: readonly StoredObject[],
-  cluster: ClusterFile,
-  dataDir: string,
-  isAffected: (path: string) => boolean,
-  edit: (object: StoredObject) => StoredObject,
-): Promise<StoredObject[]> {
-  const prefix = storePrefixOf(cluster);
-  const encrypted = objects.filter((o) => isEncrypted(o) && isAffected(relativeKeyOf(o, prefix)));
-  // `restoredObjects` has told the user of a KMS that is down.
-  const changes = await editEncrypted(encrypted, cluster, dataDir, edit).catch(() => undefined);
-  return objects.map((object) => changes?.get(object) ?? edit(object));
-}
-
 export async function restoredObjects(
   all: readonly StoredObject[],
   cluster: ClusterFile,
@@ -138,30 +120,18 @@ export async function restoredObjects(
 ): Promise<StoredObject[]> {
   const prefix = storePrefixOf(cluster);
   const provisioners = await ownProvisioners(cluster);
-  const detachFromOriginal = (objects: readonly StoredObject[]) =>
-    disconnectMachines(
-      retainSharedData(objects, prefix, provisioners),
-      prefix,
-      nodeName(cluster, 0),
-    );
+  const detach = (object: StoredObject): StoredObject => {
+    const retained = retainSharedData([object], prefix, provisioners);
+    return disconnectMachines(retained, prefix, nodeName(cluster, 0))[0]!;
+  };
   const kept = all.filter((object) => !isControlPlaneKey(relativeKeyOf(object, prefix)));
   const isAffected = (path: string): boolean =>
     refersToStorage(path) || path.startsWith("minions/");
-  const encrypted = kept.filter(
-    (object) => isAffected(relativeKeyOf(object, prefix)) && isEncrypted(object),
-  );
-  // A KMS that is down must not prevent a restore.
-  const reencrypted = await editEncrypted(
-    encrypted,
-    cluster,
-    dir.path,
-    (object) => detachFromOriginal([object])[0]!,
-  ).catch((error: Error) =>
+  const objects = await editAll(kept, cluster, dir.path, isAffected, detach, ({ message }) =>
     note(
-      `Encrypted PersistentVolumes keep their reclaim policy, so this cluster can delete the original's data: ${error.message}.`,
+      `Encrypted PersistentVolumes keep their reclaim policy, so this cluster can delete the original's data: ${message}.`,
     ),
   );
-  const objects = detachFromOriginal(kept).map((object) => reencrypted?.get(object) ?? object);
   const changed = objects
     .filter((object, i) => object !== kept[i])
     .map((object) => relativeKeyOf(object, prefix));
@@ -181,12 +151,5 @@ export async function besideOriginal(
 ): Promise<StoredObject[]> {
   rmSync(join(dirs.copy, "registry/port"), { force: true });
   notePoliciesWithApiPort({ objects, prefix: storePrefixOf(original) }, original, note);
-  const separation = new Separation(original, share);
-  const editEach = (edit: (object: StoredObject) => StoredObject) =>
-    editAll(objects, original, dirs.copy, Separation.reads, edit);
-  await editEach((object) => {
-    separation.survey(object);
-    return object;
-  });
-  return separation.finish(await editEach((object) => separation.edit(object)), dirs, note);
+  return await keepApart(objects, original, dirs, { note, share });
 }

@@ -210,13 +210,29 @@ describe("a restored volume", () => {
     using running = await RunningCluster.connect(dir, cluster);
     const from = temporary();
     write(`${from}/table`, "restored");
-    expect(await running.addVolume(node, "pvc-new", from)).toEqual([]);
+    expect(await running.addVolume(node, { directory: "pvc-new" }, from)).toEqual([]);
     const home = node === "first" ? dir : joined;
     expect(readFileSync(home.file("node/volumes/pvc-new/table"), "utf8")).toBe("restored");
     expect(await running.listVolumes(node)).toEqual({
       dir: home.file("node/volumes"),
       names: expect.arrayContaining(["pvc-new"]),
     });
+  });
+
+  test.each(["first", "a"])("sets the newer data of node %s aside, once", async (node) => {
+    using running = await RunningCluster.connect(dir, cluster);
+    const volumes = (node === "first" ? dir : joined).file("node/volumes");
+    const read = (path: string) => readFileSync(`${volumes}/${path}/table`, "utf8");
+    for (const [written, kept] of [
+      ["newer", "restored"],
+      ["later", "later"],
+    ]) {
+      write(`${volumes}/pvc-a/table`, written);
+      const from = temporary();
+      write(`${from}/table`, "restored");
+      await running.addVolume(node, { directory: "pvc-a", asideName: "pvc-a-1" }, from);
+      expect([read("pvc-a"), read(".set-aside/pvc-a-1")]).toEqual([kept!, "newer"]);
+    }
   });
 
   test("does not stay on a machine without nodes, and a node's failure has its name", async () => {

@@ -11,11 +11,11 @@ import { REAL_NODES_SELECTOR } from "../cluster/images/real-nodes.ts";
 import { appendUpload } from "../cluster/images/remote.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
-import { nodeHome, nodeNames, volumesDirOf } from "../cluster/model/node-layout.ts";
+import { nodeHome, nodeNames } from "../cluster/model/node-layout.ts";
 import { withTimeout } from "../platform/time/wait.ts";
 import { decodeArchive, encodeArchive } from "./archive.ts";
 import { listVolumes, type NodeCall, type ReadRequest, type VolumeList } from "./node-calls.ts";
-import { moveVolumeIn, partsOfVolume } from "./receive-volume.ts";
+import { type Destination, moveVolumeIn, partsOfVolume } from "./receive-volume.ts";
 import type { BackupPart } from "./state.ts";
 
 /** Milliseconds in which a node begins its answer. */
@@ -60,15 +60,15 @@ export class RunningCluster implements Disposable {
   }
 
   /**
-   * Gives a node a volume that it lacks. Returns lines for the user.
+   * Gives a node a volume. Returns lines for the user.
    * @param from its data on this machine, which may be used up
    */
-  async addVolume(node: string, directory: string, from: string): Promise<string[]> {
+  async addVolume(node: string, to: Destination, from: string): Promise<string[]> {
     const home = this.#homeOf(node);
-    if (home) return await moveVolumeIn(volumesDirOf(home), directory, from);
+    if (home) return await moveVolumeIn(home, to, from);
     const upload = randomUUID();
-    await appendUpload(this.api, node, upload, encodeArchive(partsOfVolume(from, directory)));
-    return await this.#json(node, { method: "receive", args: { upload, directory } });
+    await appendUpload(this.api, node, upload, encodeArchive(partsOfVolume(from, to.directory)));
+    return await this.#json(node, { method: "receive", args: { ...to, upload } });
   }
 
   [Symbol.dispose](): void {

@@ -7,7 +7,7 @@ import { SOURCE_USE_FILE } from "../cluster/model/layout.ts";
 import { readSourceUse } from "../cluster/model/source-use.ts";
 import { type HoldBackContext, whyHeldBack } from "../cluster/node/hold-back.ts";
 import { NodePaths } from "../kubelet/model/node-paths.ts";
-import { Separation } from "./separation.ts";
+import { keepApart } from "./separation.ts";
 import { removeTemporaries, settings, storedObject, temporary, textOf, write } from "./testing.ts";
 
 afterEach(removeTemporaries);
@@ -73,19 +73,24 @@ const sourceObjects: Record<string, object> = {
   "ranges/servicenodeports": { range: "30000-30003" },
 };
 
-function cloned(share: string[] = [], source: Partial<ClusterFile> = {}) {
+async function cloned(share: string[] = [], source: Partial<ClusterFile> = {}, namespace?: string) {
   const dirs = { source: temporary(), copy: temporary() };
   write(join(dirs.source, "registry/port"), "5000");
   write(join(dirs.source, "node/ingress-ports.json"), '{"http":80}');
-  const separation = new Separation({ ...settings, runtime: "embedded", ...source }, share);
   const stored = Object.entries(sourceObjects).map(([path, object]) => storedObject(path, object));
-  for (const object of stored) separation.survey(object);
   const notes: string[] = [];
-  const edited = stored.map((object) => separation.edit(object));
+  const options = { share, namespace, note: (line: string) => void notes.push(line) };
+  const kept = await keepApart(
+    stored,
+    { ...settings, runtime: "embedded", ...source },
+    dirs,
+    options,
+  );
   const objects = Object.fromEntries(
-    separation
-      .finish(edited, dirs, (line) => void notes.push(line))
-      .map(({ key, value }) => [textOf(key).slice("/registry/".length), JSON.parse(textOf(value))]),
+    kept.map(({ key, value }) => [
+      textOf(key).slice("/registry/".length),
+      JSON.parse(textOf(value)),
+    ]),
   );
   const get = async ({ resource, name }: { resource: string; name: string }) =>
     resource === "persistentvolumes"
@@ -125,11 +130,11 @@ test.each<[string, core.Pod, boolean]>([
   ["has a CSI volume of its own", podWith(claiming("later")), false],
   ["has another hostPort", podWith({}, withPort(8081)), false],
 ])("a clone's pod that %s", async (_, pod, isHeld) => {
-  expect(await cloned().holds(pod)).toBe(isHeld);
+  expect(await (await cloned()).holds(pod)).toBe(isHeld);
 });
 
 test("a link to the source's data directory is noticed, until the user deletes the record", async () => {
-  const { source, copy, holds } = cloned();
+  const { source, copy, holds } = await cloned();
   const link = join(temporary(), "link");
   symlinkSync(source, link);
   expect(await holds(podWith(onHost(link)))).toBe(true);
@@ -137,8 +142,8 @@ test("a link to the source's data directory is noticed, until the user deletes t
   expect(await holds(podWith(onHost(link)))).toBe(false);
 });
 
-test("a clone has other node ports, no external IPs and suspended CronJobs, and says so", () => {
-  const { objects, notes, copy } = cloned();
+test("a clone has other node ports, no external IPs and suspended CronJobs, and says so", async () => {
+  const { objects, notes, copy } = await cloned();
   const { ports, healthCheckNodePort, externalIPs } = objects["services/specs/shop/web"].spec;
   expect([ports[0].nodePort, healthCheckNodePort].sort()).toEqual([30_002, 30_003]);
   expect([ports[1].nodePort, externalIPs]).toEqual([ports[0].nodePort, undefined]);
@@ -154,13 +159,20 @@ test.each<[string, string[], Partial<ClusterFile>]>([
   ["--share", ["volumes", "ports", "cronjobs"], {}],
   ["only simulated nodes", [], { runtime: "none" }],
 ])("with %s, a clone is like its source", async (_, share, source) => {
-  const { objects, notes, holds } = cloned(share, source);
+  const { objects, notes, holds } = await cloned(share, source);
   expect([objects, notes]).toEqual([sourceObjects, []]);
   expect(await holds(sourceObjects["pods/shop/app"] as core.Pod)).toBe(false);
 });
 
 test("isolated nodes have their own paths and ports, but share servers", async () => {
-  const { holds } = cloned([], { isolateNodes: true });
+  const { holds } = await cloned([], { isolateNodes: true });
   expect(await holds(sourceObjects["pods/shop/app"] as core.Pod)).toBe(false);
   expect(await holds(podWith(claiming("nfs")))).toBe(true);
+});
+
+test("a restored namespace's protections hold back no pod of another", async () => {
+  const { holds } = await cloned([], {}, "shop");
+  const pod = podWith(onHost("/srv/data"));
+  expect(await holds(pod)).toBe(true);
+  expect(await holds({ ...pod, metadata: { namespace: "constructor" } })).toBe(false);
 });

@@ -6,7 +6,6 @@ import { UsageError } from "../api/options/usage-error.ts";
 import { localPathOf } from "../api/rules/local-volumes.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { readIngressPorts } from "../cluster/model/ingress-ports.ts";
-import { SOURCE_USE_FILE } from "../cluster/model/layout.ts";
 import {
   hostNetworkImagesOf,
   hostPortsOf,
@@ -14,11 +13,12 @@ import {
   readSourceUse,
   type SourceUse,
   writableVolumesOf,
+  writeSourceUse,
 } from "../cluster/model/source-use.ts";
 import { relativeKeyOf, type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
-import { readText, writeDurable } from "../platform/files.ts";
+import { readText } from "../platform/files.ts";
+import { editAll } from "./encryption.ts";
 import { decodeStoredObject, editStoredObject } from "./separate.ts";
-import { shareable } from "./share-flag.ts";
 import { podsOf, WORKLOAD_KEY } from "./workloads.ts";
 
 /** The API server rebuilds this bitmap from the Services if it is missing. */
@@ -30,9 +30,25 @@ const nodePortsOf = ({ spec }: core.Service): number[] =>
     (port): port is number => Boolean(port),
   );
 
+export interface SeparationOptions {
+  /** The value of `shareFlag`. */
+  share?: readonly string[] | undefined;
+  /** Set if only this namespace is the copy. */
+  namespace?: string | undefined;
+  /** Other Services of the source, whose node ports are avoided too. */
+  otherServices?: readonly core.Service[];
+  dryRun?: boolean;
+  note(line: string): void;
+}
+
+/** Whether a `Separation` reads the objects at this path. */
+const isRead = (path: string): boolean =>
+  WORKLOAD_KEY.test(path) || /^(persistentvolumes|services\/specs|ranges)\//.test(path);
+
 /** Give it each object with `survey`, then each with `edit`, and then call `finish`. */
-export class Separation {
+class Separation {
   readonly #source: ClusterFile;
+  readonly #options: SeparationOptions;
   readonly #shared: readonly string[];
   readonly #prefix: string;
   readonly #places = new Set<string>();
@@ -47,24 +63,15 @@ export class Separation {
   readonly #suspended: string[] = [];
   readonly #withExternalIps: string[] = [];
 
-  /** @param shared the value of `shareFlag` */
-  constructor(source: ClusterFile, shared: readonly string[] = []) {
+  constructor(source: ClusterFile, options: SeparationOptions) {
     this.#source = source;
-    // Simulated pods use nothing, and isolated nodes have their own ports.
-    this.#shared =
-      source.runtime === "none"
-        ? shareable
-        : [...shared, ...(source.isolateNodes ? ["ports"] : [])];
+    this.#options = options;
+    // Isolated nodes have their own ports.
+    this.#shared = [...(options.share ?? []), ...(source.isolateNodes ? ["ports"] : [])];
     this.#prefix = storePrefixOf(source);
   }
 
-  /** Whether `survey` or `edit` reads the objects at this path. */
-  static reads(path: string): boolean {
-    return WORKLOAD_KEY.test(path) || /^(persistentvolumes|services\/specs|ranges)\//.test(path);
-  }
-
   survey(object: StoredObject): void {
-    if (this.#source.runtime === "none") return;
     const path = relativeKeyOf(object, this.#prefix);
     for (const pod of podsOf([object], this.#prefix)) this.#surveyPod(pod);
     if (path.startsWith("persistentvolumes/")) this.#surveyVolume(decodeStoredObject(object));
@@ -85,14 +92,10 @@ export class Separation {
   }
 
   /** Writes the record that the copy's nodes read. Returns the objects that the copy keeps. */
-  finish(
-    objects: readonly StoredObject[],
-    dirs: { source: string; copy: string },
-    note: (line: string) => void,
-  ): StoredObject[] {
-    if (this.#source.runtime === "none") return [...objects];
-    const use = this.#recordOf(dirs.source, readSourceUse(dirs.copy));
-    writeDurable(`${dirs.copy}/${SOURCE_USE_FILE}`, JSON.stringify(use));
+  finish(objects: readonly StoredObject[], dirs: { source: string; copy: string }): StoredObject[] {
+    const { namespace, dryRun, note } = this.#options;
+    const use = this.#recordOf(dirs.source, readSourceUse(dirs.copy, namespace));
+    if (!dryRun) writeSourceUse(dirs.copy, use, namespace);
     for (const line of this.#notes(use)) note(line);
     const isOutdated = (object: StoredObject): boolean =>
       this.#hasMovedPorts && relativeKeyOf(object, this.#prefix) === NODE_PORT_BITMAP;
@@ -136,7 +139,8 @@ export class Separation {
     if (this.#hasMovedPorts || this.#nodePorts.size === 0) return;
     const [from = 0, to = 0] = this.#nodePortRange.split("-").map(Number);
     const all = Array.from({ length: to - from + 1 }, (_, i) => from + i);
-    const free = all.filter((port) => !this.#nodePorts.has(port));
+    const others = new Set(this.#options.otherServices?.flatMap(nodePortsOf));
+    const free = all.filter((port) => !this.#nodePorts.has(port) && !others.has(port));
     if (free.length < this.#nodePorts.size)
       throw new UsageError(
         `the node ports ${this.#nodePortRange} are too few for both clusters: pass --share=ports`,
@@ -201,4 +205,27 @@ export class Separation {
         ([kind, what, items]) => `warning: without --share=${kind}, ${what}: ${items.join(", ")}.`,
       );
   }
+}
+
+/**
+ * Returns the objects for a clone, a restored cluster or a restored namespace, and records which of
+ * its pods are held back.
+ * @param dirs the data directories
+ */
+export async function keepApart(
+  objects: readonly StoredObject[],
+  source: ClusterFile,
+  dirs: { source: string; copy: string },
+  options: SeparationOptions,
+): Promise<StoredObject[]> {
+  // Simulated pods use nothing.
+  if (source.runtime === "none") return [...objects];
+  const separation = new Separation(source, options);
+  const editEach = (edit: (object: StoredObject) => StoredObject) =>
+    editAll(objects, source, dirs.copy, isRead, edit);
+  await editEach((object) => {
+    separation.survey(object);
+    return object;
+  });
+  return separation.finish(await editEach((object) => separation.edit(object)), dirs);
 }

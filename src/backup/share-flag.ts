@@ -1,7 +1,7 @@
 import { list, type Option } from "../api/options/option.ts";
 import { checkedList } from "../cluster/model/setting-values.ts";
 
-export const shareable = ["volumes", "ports", "cronjobs"];
+const shareable = ["volumes", "ports", "cronjobs"];
 
 export const shareFlag: Option<readonly string[]> = checkedList(
   list(

@@ -4,13 +4,6 @@ import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { isIncludedIn, NODE_DIR, RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
 import type { ObjectBatch } from "../cluster/model/stored-object.ts";
 
-export interface Inventory {
-  /** What the backup has the data of. */
-  held: string[];
-  /** What only its objects name. */
-  absent: string[];
-}
-
 /** The first part. */
 export interface BackupHeader {
   type: "header";
@@ -31,14 +24,14 @@ export interface BackupHeader {
   /** The names of the local images, whether or not they are included. Absent if they are unknown. */
   localImages?: string[] | undefined;
   /**
-   * By name, as expected before they are read. `lost` are the absent ones that belong in the data
-   * directory.
+   * By name, as expected before they are read. `lost` are those that belong in the data
+   * directory, and are not there.
    */
-  volumes?: (Inventory & { lost: string[] }) | undefined;
+  volumes?: { held: string[]; lost: string[] } | undefined;
   /** Those that are not being deleted. Absent before format 5. */
   namespaceUids?: [name: string, uid: string][];
-  /** By ID and by normalized name. */
-  images?: Inventory | undefined;
+  /** By ID and by normalized name. `absent` are those that only its objects name. */
+  images?: { held: string[]; absent: string[] } | undefined;
 }
 
 export type EntryContent =

@@ -26,7 +26,7 @@ const volume = (name: string): BackupPart => ({ type: "volume", name });
 const missing = (name: string, why: string): BackupPart => ({ type: "missing", name, why });
 
 test("a complete backup counts the volumes and images of all machines, and has no notes", async () => {
-  const volumes = { held: ["pvc-a", "static", "first:/data"], absent: [], lost: [] };
+  const volumes = { held: ["pvc-a", "static", "first:/data"], lost: [] };
   const summary = await summaryOf(
     { hasImages: true, localImages: ["a", "b"], volumes },
     ["pvc-a", "pvc-far", "static"],
@@ -47,7 +47,7 @@ test("a complete backup counts the volumes and images of all machines, and has n
 
 test("an incomplete backup names what it lacks, by reason, and does not count it", async () => {
   const summary = await summaryOf(
-    { volumes: { held: ["a"], absent: ["lost"], lost: ["lost"] } },
+    { volumes: { held: ["a"], lost: ["lost"] } },
     ["a", "b", "lost"],
     directory("node/volumes/a"),
     missing("a", "down"),

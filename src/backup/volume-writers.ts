@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import type { NodeHome } from "../cluster/model/node-layout.ts";
-import { tryReadDir } from "../cluster/model/state-dir.ts";
+import { ignoreSystemError, tryReadDir } from "../cluster/model/state-dir.ts";
 import { kubeletDir } from "../cluster/node/paths.ts";
 import { embeddedPaths } from "../cluster/node/runtime.ts";
 import { type FoundContainer, findContainers, mountsOf } from "../kubelet/pause/containers.ts";
@@ -10,6 +10,7 @@ import { isWithin } from "../platform/is-within.ts";
 import { mountOf, mountTable } from "../platform/linux/mount-table.ts";
 import { procFile } from "../platform/process-table.ts";
 import { realPath } from "../platform/real-path.ts";
+import { pollUntil } from "../platform/time/wait.ts";
 import * as layout from "../runtime/model/layout.ts";
 import type { VolumeSource } from "./volume-sources.ts";
 
@@ -53,12 +54,12 @@ export class WriterSearch {
   writers(): Writer[] {
     return this.containers()
       .filter(hasStarted)
-      .map((container) => ({ ...container, volumes: this.#volumesOf(container) }))
+      .map((container) => ({ ...container, volumes: this.volumesOf(container, "rw") }))
       .filter(({ volumes }) => volumes.length > 0);
   }
 
-  #volumesOf({ pids }: FoundContainer): string[] {
-    const ofProcess = pids.values().map((pid) => mountsOf(pid, "rw"));
+  volumesOf({ pids }: FoundContainer, access: "rw" | "ro"): string[] {
+    const ofProcess = pids.values().map((pid) => mountsOf(pid, access));
     const mounts = ofProcess.find(({ length }) => length > 0) ?? [];
     // An isolated node's system directories are overlays, which only its own namespace mounts.
     const hasOverlay = mounts.some((mount) => mount.type === "overlay" && mount.mountPoint !== "/");
@@ -70,6 +71,31 @@ export class WriterSearch {
       )
       .map(({ name }) => name);
   }
+}
+
+/** Milliseconds for killed processes to exit. */
+const EXIT_TIMEOUT = 60_000;
+
+/** Kills the containers that have mounted a directory. The kubelet gives the next ones new mounts. */
+export async function killUsers(home: NodeHome, hostPath: string): Promise<void> {
+  const search = new WriterSearch(home, [{ hostPath, path: hostPath, tops: [], volumes: [] }]);
+  const isUser = (container: FoundContainer): boolean =>
+    (["rw", "ro"] as const).some((access) => search.volumesOf(container, access).length > 0);
+  const areGone = (): boolean => {
+    const left = search
+      .containers()
+      .filter(isUser)
+      .flatMap(({ pids }) => pids);
+    for (const pid of left)
+      try {
+        process.kill(pid, "SIGKILL");
+      } catch (error) {
+        ignoreSystemError(error);
+      }
+    return left.length === 0;
+  };
+  if (!(await pollUntil(areGone, { interval: 100, timeout: EXIT_TIMEOUT })))
+    throw new Error(`containers still use ${hostPath}`);
 }
 
 /**

@@ -17,6 +17,7 @@ import { nodeName, podCidrOf } from "../cluster/model/node-layout.ts";
 import { makeDirectories } from "../cluster/model/owner.ts";
 import { type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import { stateOfObjects } from "../cluster/processes/store-pages.ts";
+import { linkCopies } from "../cluster/spec/named-files.ts";
 import { migrateRecord } from "../migrations/cluster/mod.ts";
 import { removeDefaultAcl } from "../platform/linux/acl.ts";
 import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
@@ -27,6 +28,7 @@ import { imagesInUse, noteWaitingVolumes, recordImages } from "./missing.ts";
 import { type CidrChange, RenumberError, renumber, swapPodCidrs } from "./renumber.ts";
 import {
   besideOriginal,
+  caOf,
   findOriginal,
   restoredCluster,
   restoredObjects,
@@ -176,6 +178,8 @@ export async function createCluster(
   mkdirSync(dir.file(RESTORE_MARKER));
   try {
     const draft = await prepare();
+    const lacked = (await linkCopies(draft.cluster, dir.path)).join(", ");
+    if (lacked) draft.note(`warning: its settings name paths that this machine lacks: ${lacked}.`);
     if (draft.hasUnsyncedFiles) syncFileSystem(dir.path);
     const cluster = await commitCluster(dir, draft);
     rmdirSync(dir.file(RESTORE_MARKER));
@@ -211,7 +215,7 @@ async function unpack(
   for (const line of tree.losses.notes()) options.note(line);
   // Some steps read the files that have just been unpacked.
   const original = migrateRecord(header.cluster, dir.path);
-  const source = findOriginal(dir, original);
+  const source = findOriginal(original.id, caOf(dir.path));
   const cluster = restoredCluster(original, source, options.name, options.note);
   if (cluster.runtime !== "none")
     recordImages(imagesInUse(all, storePrefixOf(cluster)), header, dir, options.note);

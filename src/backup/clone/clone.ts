@@ -20,7 +20,7 @@ import { markingMissingData, noteWaitingVolumes, relocatingVolumes } from "../mi
 import { checkNotDeleted } from "../read-state.ts";
 import { findSources } from "../read-volumes.ts";
 import { disconnectMachines, retainSharedData } from "../separate.ts";
-import { Separation } from "../separation.ts";
+import { keepApart } from "../separation.ts";
 import { asFirstMachine, createCluster } from "../write-state.ts";
 import { withoutIdentity } from "./identity.ts";
 import { copyManifestEdits } from "./manifest-edits.ts";
@@ -149,13 +149,8 @@ export async function cloneCluster(
       prefix,
       ownNodes,
     );
-    const separation = new Separation(original, options.share);
-    for (const object of cloned) separation.survey(object);
-    const objects = separation.finish(
-      cloned.map((object) => separation.edit(object)),
-      { source: source.path, copy: dir.path },
-      note,
-    );
+    const dirs = { source: source.path, copy: dir.path };
+    const objects = await keepApart(cloned, original, dirs, options);
     copied = [plural(objects.length, "object"), ...files.copied];
     return {
       cluster: { ...cluster, operation: options.operation },

@@ -1,17 +1,19 @@
 // Gives the volumes that wait in a restored cluster to their nodes, or to another if theirs is gone.
 // Every step can be repeated.
 import { existsSync, renameSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import { ignoreNotFound } from "../../api/status.ts";
 import { persistentVolumes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { type Delivery, readDeliveries } from "../../cluster/health/backups.ts";
 import { listWorkloads } from "../../cluster/images/needed.ts";
-import { RESTORED_VOLUMES_DIR } from "../../cluster/model/layout.ts";
+import { DELIVERIES_FILE, RESTORED_VOLUMES_DIR } from "../../cluster/model/layout.ts";
 import { tryReadDir } from "../../cluster/model/state-dir.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
 import { hostnameOf, withPathIn } from "../provisioned.ts";
+import { setAsidePath } from "../receive-volume.ts";
 import type { RunningCluster } from "../running-cluster.ts";
 import { volumeDirsIn } from "../volume-sources.ts";
 import { onNode, placeVolume, usersOf } from "./placement.ts";
@@ -44,6 +46,14 @@ export async function replaceVolume(api: ApiTransport, volume: core.PersistentVo
   await api.create(persistentVolumes, { metadata, spec: volume.spec });
 }
 
+/** It is decided once for a node, which afterwards has the directory in any case. */
+function planDelivery({ dir }: RunningCluster, name: string, planned: Delivery): Delivery {
+  const all = readDeliveries(dir);
+  if (all[name]?.node === planned.node) return all[name];
+  writeDurable(dir.file(DELIVERIES_FILE), JSON.stringify({ ...all, [name]: planned }));
+  return planned;
+}
+
 async function deliver(running: RunningCluster, name: string, report: (line: string) => void) {
   const { api } = running;
   const parent = running.dir.file(RESTORED_VOLUMES_DIR);
@@ -60,9 +70,16 @@ async function deliver(running: RunningCluster, name: string, report: (line: str
     const placed = withPathIn(onNode(volume, node), dir);
     const moves = !live || hostnameOf(live) !== hostnameOf(placed);
     if (moves) writeDurable(moveFile, JSON.stringify(placed));
-    if (!names.includes(name)) {
-      for (const line of await running.addVolume(nodeName, name, from)) report(line);
+    const hasNewer = names.includes(name) && existsSync(from);
+    const { setAside } = planDelivery(running, name, {
+      node: nodeName,
+      setAside: hasNewer ? setAsidePath(dir, `${name}-${Date.now()}`) : undefined,
+    });
+    if (existsSync(from) && (setAside || !names.includes(name))) {
+      const to = { directory: name, asideName: setAside && basename(setAside) };
+      for (const line of await running.addVolume(nodeName, to, from)) report(line);
       report(`Node ${nodeName} has got the volume ${name} as it was at the backup`);
+      if (setAside) report(`Its newer data is in ${setAside}`);
     }
     if (moves) await replaceVolume(api, placed);
     rmSync(moveFile, { force: true });

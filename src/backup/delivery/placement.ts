@@ -51,7 +51,7 @@ export function onNode(volume: core.PersistentVolume, node: core.Node): core.Per
 }
 
 /** Whether a pod or a workload's pods mount a PVC. */
-function usesClaim(object: KubeObject, pod: core.PodSpec, claim: string): boolean {
+export function usesClaim(object: KubeObject, pod: core.PodSpec, claim: string): boolean {
   const { name } = object.metadata;
   const templates = (object as apps.StatefulSet).spec?.volumeClaimTemplates ?? [];
   return (

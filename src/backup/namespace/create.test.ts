@@ -6,6 +6,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Cluster } from "../../library/mod.ts";
 import { Creator } from "./create.ts";
+import { LiveObjects } from "./live.ts";
 import { inCreationOrder } from "./objects.ts";
 
 const cluster = await Cluster.start();
@@ -74,8 +75,9 @@ function restore(
   transport: ApiTransport,
   name: string,
   objects = savedObjects(name),
+  definitions: KubeObject[] = [],
 ): Promise<Creator> {
-  const creator = new Creator(transport, name, [], () => {});
+  const creator = new Creator(new LiveObjects(transport, name), definitions, () => {});
   const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name } };
   return creator.createAll(namespace, inCreationOrder(objects)).then(() => creator);
 }
@@ -121,14 +123,6 @@ test("a repeat gives every object its owner and status, and runs no finished Job
   expect((await api.list({ group: "", version: "v1", resource: "pods" })).items).toEqual([]);
 });
 
-test("a Job that its CronJob has deleted stays deleted, but a deleted Secret comes back", async () => {
-  await restore(api, "living");
-  await cluster.in("batch/v1/Job", "living").delete("run", { propagationPolicy: "Background" });
-  await cluster.in("v1/Secret", "living").delete("password");
-  const { restored } = await restore(api, "living");
-  expect([...restored].map(({ kind }) => kind)).toEqual(["Secret"]);
-});
-
 test("no workload is created while a network policy is refused", async () => {
   const metadata = { name: "closed", namespace: "refused" };
   const policy = {
@@ -139,4 +133,37 @@ test("no workload is created while a network policy is refused", async () => {
   };
   const { failures } = await restore(api, "refused", [...savedObjects("refused"), policy]);
   expect([...failures.keys()].map(({ kind }) => kind)).toEqual(["NetworkPolicy", "Job", "CronJob"]);
+});
+
+test.each([
+  ["its version", ["v1"], /unknown field "spec.size"/],
+  ["the stored version", ["v2", "v1"], /lost \.spec\.size/],
+])("a field that %s no longer has is a failure", async (_, names, message) => {
+  const group = `${names[0]}.example.com`;
+  const versionWith = (name: string, field: string, storage = true) => {
+    const spec = { type: "object", properties: { [field]: { type: "integer" } } };
+    const schema = { openAPIV3Schema: { type: "object", properties: { spec } } };
+    return { name, served: true, storage, schema };
+  };
+  const definitionWith = (versions: object[]) => ({
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: `tills.${group}` },
+    spec: { group, scope: "Namespaced", names: { kind: "Till", plural: "tills" }, versions },
+  });
+  const now = definitionWith(names.map((name, i) => versionWith(name, i ? "size" : "amount", !i)));
+  const till = (name: string) => ({
+    apiVersion: `${group}/v1`,
+    kind: "Till",
+    metadata: { name },
+    spec: { size: 3 },
+  });
+  const failuresWith = async (definition: KubeObject, name: string) => {
+    const { failures } = await restore(api, "tills", [now, till(name)], [definition]);
+    return [...failures.values()].map((error) => error.message);
+  };
+  const saved = definitionWith([versionWith("v1", "size")]);
+  expect(await failuresWith(saved, "a")).toEqual([expect.stringMatching(message)]);
+  // The backup's own cluster no longer showed the field.
+  expect(await failuresWith(now, "b")).toEqual([]);
 });

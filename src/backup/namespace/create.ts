@@ -1,38 +1,33 @@
 // Creates a namespace's objects through the API. It changes only those that have UNFINISHED_LABEL,
 // which it gives them itself, so a repeat finishes an interrupted run and overwrites nothing.
+
+import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as meta from "../../api/gen/meta/v1.ts";
-import { fieldAt, type KubeObject, parseApiVersion } from "../../api/object.ts";
-import { groupKindOf } from "../../api/rules/references/objects.ts";
+import { fieldAt, type KubeObject } from "../../api/object.ts";
+import { valuesAt } from "../../api/rules/references/references.ts";
 import { ignoreNotFound, isAlreadyExists, isReason, StatusError } from "../../api/status.ts";
-import type { ApiTransport, Target } from "../../client/transport.ts";
+import type { ApiTransport, Target, WriteOptions } from "../../client/transport.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
+import { type LiveObjects, NotRestorable, referenceTo } from "./live.ts";
 import {
-  controllerOf,
+  definitionOf,
   finishingPatch,
   forCreation,
   formsOf,
-  isRevisionOrRun,
   isUnfinished,
+  lostFields,
   statusFor,
+  wasRetired,
 } from "./objects.ts";
 
 const AT_ONCE = 16;
 /** Milliseconds for a webhook or an API to appear, which the namespace itself may serve. */
 const RETRY_TIMEOUT = 60_000;
 const WRITE = { fieldManager: "kubun-restore" };
-
-type Reference = Pick<meta.OwnerReference, "apiVersion" | "kind" | "name">;
-
-const referenceTo = ({ apiVersion, kind, metadata }: KubeObject): Reference => ({
-  apiVersion: apiVersion!,
-  kind: kind!,
-  name: metadata.name!,
-});
+const STRICT: WriteOptions = { ...WRITE, fieldValidation: "Strict" };
 
 export const titleOf = ({ kind, metadata }: KubeObject): string => `${kind} ${metadata.name}`;
-
-class NotServed extends Error {}
 
 const isPassing = (error: unknown): boolean =>
   error instanceof StatusError && (error.status.code! >= 500 || error.status.code === 429);
@@ -42,48 +37,50 @@ const isPrecondition = ({ kind }: KubeObject): boolean =>
   kind === "PersistentVolumeClaim" || kind === "NetworkPolicy";
 
 export class Creator {
-  /** The saved objects that it has created or completed. */
+  /** The saved objects that it has created, or an interrupted restore has. */
   readonly restored = new Set<KubeObject>();
   /** The saved objects that exist, and stay as they are. */
   readonly existing = new Set<KubeObject>();
   readonly failures = new Map<KubeObject, Error>();
   readonly #api: ApiTransport;
-  readonly #namespace: string;
+  readonly #live: LiveObjects;
   readonly #definitions: readonly KubeObject[];
   readonly #note: (line: string) => void;
-  /** By API version. */
-  readonly #served = new Map<string, Promise<meta.APIResource[]>>();
+  /** By the backup's CRD, whether the cluster's has the same schemas. */
+  readonly #isUnchanged = new Map<KubeObject, Promise<boolean>>();
   readonly #unfinished = new Set<KubeObject>();
 
   /** @param definitions the backup's CRDs */
-  constructor(
-    api: ApiTransport,
-    namespace: string,
-    definitions: readonly KubeObject[],
-    note: (line: string) => void,
-  ) {
-    this.#api = api;
-    this.#namespace = namespace;
+  constructor(live: LiveObjects, definitions: readonly KubeObject[], note: (line: string) => void) {
+    this.#api = live.api;
+    this.#live = live;
     this.#definitions = definitions;
     this.#note = note;
   }
 
-  /** @param groups from `inCreationOrder` */
-  async createAll(namespace: KubeObject, groups: readonly KubeObject[][]): Promise<void> {
+  /**
+   * @param groups from `inCreationOrder`
+   * @param named those of them that the user has named
+   */
+  async createAll(
+    namespace: KubeObject,
+    groups: readonly KubeObject[][],
+    named: readonly KubeObject[] = [],
+  ): Promise<void> {
     await this.#create(namespace);
-    const all = groups.flat();
-    await this.#createDefinitions(all);
-    const left = new Set(all);
+    const left = new Set(groups.flat());
     const createLeft = (): Promise<boolean> => this.#createLeft(groups, left);
     await pollUntil(createLeft, { interval: 1000, timeout: RETRY_TIMEOUT });
     for (const object of left.difference(this.failures))
       this.failures.set(object, new Error("it waits for a PVC or a network policy"));
-    // Owners come last, and the namespace after them, so that a repeat knows them as its own.
-    for (const group of [...groups, [namespace]])
-      await this.#forEach(
-        group.filter((object) => this.#unfinished.has(object)),
+    const finish = (objects: readonly KubeObject[]): Promise<void> =>
+      this.#forEach(
+        objects.filter((object) => this.#unfinished.has(object)),
         (object) => this.#finish(object),
       );
+    // Owners come last, and what was asked for after them, so that a repeat knows them as its own.
+    for (const group of groups) await finish(group.filter((object) => !named.includes(object)));
+    for (const last of [named, [namespace]]) if (this.failures.size === 0) await finish(last);
   }
 
   /** Takes the objects from `left` that need no other attempt. Returns whether to stop trying. */
@@ -104,7 +101,7 @@ export class Creator {
         this.failures.delete(object);
         await work(object).catch((error: Error) => {
           // Without a connection, every other object would fail too.
-          if (!(error instanceof StatusError || error instanceof NotServed)) throw error;
+          if (!(error instanceof StatusError || error instanceof NotRestorable)) throw error;
           this.failures.set(object, error);
         });
       }
@@ -112,85 +109,64 @@ export class Creator {
     await Promise.all(Array.from({ length: AT_ONCE }, worker));
   }
 
-  #resourcesOf(apiVersion: string): Promise<meta.APIResource[]> {
-    return this.#served.getOrInsertComputed(apiVersion, async () => {
-      const path = `${apiVersion === "v1" ? "/api" : "/apis"}/${apiVersion}`;
-      const list = await this.#api.raw(path).catch(ignoreNotFound);
-      return (list as meta.APIResourceList | undefined)?.resources ?? [];
+  async #waitUntilServed(definition: KubeObject): Promise<void> {
+    const group = fieldAt(definition, "spec.group");
+    const kind = fieldAt(definition, "spec.names.kind") as string;
+    const version = valuesAt(definition, "spec.versions.served").find(({ value }) => value);
+    const isServed = (): Promise<unknown> => {
+      this.#live.forgetResources();
+      return this.#live.resourceOf(`${group}/${version!.parent.name}`, kind);
+    };
+    if (version) await pollUntil(isServed, { interval: 100, timeout: RETRY_TIMEOUT });
+  }
+
+  /** What the backup's own schema drops was out of every client's sight already, and is no loss. */
+  #hasSameSchema(definition: KubeObject): Promise<boolean> {
+    return this.#isUnchanged.getOrInsertComputed(definition, async () => {
+      const live = await this.#live.find(referenceTo(definition));
+      return deepEqual(
+        fieldAt(definition, "spec.versions"),
+        live && fieldAt(live, "spec.versions"),
+      );
     });
   }
 
-  async #targetOf({ apiVersion, kind, name }: Reference): Promise<Target & { name: string }> {
-    const served = await this.#resourcesOf(apiVersion);
-    const found = served.find((each) => each.kind === kind && !each.name.includes("/"));
-    if (!found) throw new NotServed(`the cluster does not serve the kind ${kind} in ${apiVersion}`);
-    const namespace = found.namespaced ? this.#namespace : undefined;
-    return { ...parseApiVersion(apiVersion), resource: found.name, namespace, name };
-  }
-
-  async #find(reference: Reference): Promise<KubeObject | undefined> {
-    try {
-      return await this.#api.get(await this.#targetOf(reference));
-    } catch (error) {
-      return error instanceof NotServed ? undefined : ignoreNotFound(error);
-    }
-  }
-
-  #definitionOf(object: KubeObject): KubeObject | undefined {
-    return this.#definitions.find(
-      (each) =>
-        `${fieldAt(each, "spec.group")}/${fieldAt(each, "spec.names.kind")}` ===
-        groupKindOf(object),
-    );
-  }
-
-  /** The CRDs that the objects need may have been deleted with the namespace's chart. */
-  async #createDefinitions(objects: readonly KubeObject[]): Promise<void> {
-    for (const [sample] of Map.groupBy(objects, groupKindOf).values()) {
-      const definition = this.#definitionOf(sample!);
-      const live = definition && (await this.#find(referenceTo(definition)));
-      if (!definition || (live && !isUnfinished(live))) continue;
-      await this.#forEach([definition], async () => {
-        await this.#create(definition);
-        await this.#finish(definition);
-      });
-      const isServed = async (): Promise<boolean> => {
-        this.#served.delete(sample!.apiVersion!);
-        return (await this.#resourcesOf(sample!.apiVersion!)).some((r) => r.kind === sample!.kind);
-      };
-      if (!this.failures.has(definition))
-        await pollUntil(isServed, { interval: 100, timeout: RETRY_TIMEOUT });
-    }
-  }
-
   async #create(saved: KubeObject): Promise<void> {
-    const target = await this.#targetOf(referenceTo(saved));
+    const target = await this.#live.targetOf(referenceTo(saved));
     let live = await this.#api.get(target).catch(ignoreNotFound);
-    if (!live && (await this.#wasDeletedByOwner(saved))) return;
+    if (live?.metadata.deletionTimestamp) throw new NotRestorable("it is still being deleted");
+    if (!live && (await wasRetired(saved, this.#live))) return;
     const isNew = !live;
-    live ??= await this.#post(target, saved);
+    const definition = definitionOf(saved, this.#definitions);
+    const options = definition && (await this.#hasSameSchema(definition)) ? WRITE : STRICT;
+    live ??= await this.#post(target, saved, options);
     if (!isUnfinished(live)) return await this.#leave(saved, target);
-    const status = statusFor(saved, live, this.#definitionOf(saved) !== undefined);
+    this.restored.add(saved);
+    if (saved.kind === "CustomResourceDefinition") await this.#waitUntilServed(saved);
+    // Strict validation does not see what the conversion to the stored version drops.
+    const content = { ...saved, metadata: null, status: null };
+    const lost = definition && options === STRICT ? lostFields(content, live) : [];
+    if (lost.length > 0)
+      throw new NotRestorable(`it has lost ${lost.join(", ")}: fix its CRD, and delete it`);
+    const status = statusFor(saved, live, definition !== undefined);
     // An operator may have written a newer status since an interrupted run.
     if (status && (isNew || saved.kind === "Job" || !("status" in live)))
       await this.#api
-        .patch({ ...target, subresource: "status" }, "merge", { status }, WRITE)
+        .patch({ ...target, subresource: "status" }, "merge", { status }, options)
         // Without that subresource, the object was created with its status.
         .catch(ignoreNotFound);
     this.#unfinished.add(saved);
   }
 
-  async #wasDeletedByOwner(saved: KubeObject): Promise<boolean> {
-    const reference = isRevisionOrRun(saved) ? controllerOf(saved) : undefined;
-    const owner = reference && (await this.#find(reference));
-    return owner !== undefined && !isUnfinished(owner);
-  }
-
-  async #post(target: Target & { name: string }, saved: KubeObject): Promise<KubeObject> {
+  async #post(
+    target: Target & { name: string },
+    saved: KubeObject,
+    options: WriteOptions,
+  ): Promise<KubeObject> {
     const forms = formsOf(forCreation(saved));
     for (let i = 0; ; i++)
       try {
-        const created = await this.#api.create({ ...target, name: undefined }, forms[i]!, WRITE);
+        const created = await this.#api.create({ ...target, name: undefined }, forms[i]!, options);
         if (i > 0) this.#note(`${titleOf(saved)} has another cluster IP or other node ports now.`);
         return created;
       } catch (error) {
@@ -213,15 +189,14 @@ export class Creator {
   async #finish(saved: KubeObject): Promise<void> {
     const owners: meta.OwnerReference[] = [];
     for (const reference of saved.metadata.ownerReferences ?? []) {
-      const owner = await this.#find(reference);
+      const owner = await this.#live.find(reference);
       if (owner) owners.push({ ...reference, uid: owner.metadata.uid! });
       // A repeat gives it this owner. A reference to none would have the object deleted.
       else if (this.failures.keys().some(({ metadata }) => metadata.uid === reference.uid)) return;
     }
     const patch = finishingPatch(saved, owners.length > 0 ? owners : undefined);
-    const target = await this.#targetOf(referenceTo(saved));
+    const target = await this.#live.targetOf(referenceTo(saved));
     // A finished Job may be past its ttlSecondsAfterFinished.
     await this.#api.patch(target, "merge", patch, WRITE).catch(ignoreNotFound);
-    this.restored.add(saved);
   }
 }

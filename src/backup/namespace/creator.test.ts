@@ -13,6 +13,7 @@ import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { withoutDelays } from "../testing.ts";
 import { Creator, titleOf } from "./create.ts";
+import { LiveObjects } from "./live.ts";
 import { inCreationOrder, isUnfinished } from "./objects.ts";
 
 const versions: Record<string, string> = {
@@ -52,7 +53,9 @@ function saved(title: string, rest: object = {}, ...owners: string[]): KubeObjec
 }
 
 const definitionOf = (kind: string, group: string): KubeObject =>
-  saved(`CustomResourceDefinition ${kind}.${group}`, { spec: { group, names: { kind } } });
+  saved(`CustomResourceDefinition ${kind}.${group}`, {
+    spec: { group, names: { kind }, versions: [{ name: "v1", served: true }] },
+  });
 
 const SHOPS = "CustomResourceDefinition Shop.example.com";
 const definitions = [definitionOf("Shop", "example.org"), definitionOf("Shop", "example.com")];
@@ -98,11 +101,13 @@ class Api extends MemoryApi {
   }
 
   async restore(...objects: KubeObject[]) {
-    const creator = new Creator(this, "shop", definitions, (line) => this.notes.push(line));
+    const creator = new Creator(new LiveObjects(this, "shop"), definitions, (line) =>
+      this.notes.push(line),
+    );
     const create = () => creator.createAll(saved("Namespace shop"), inCreationOrder(objects));
     await withoutDelays(create, this.clock);
     return {
-      restored: Array.from(creator.restored, titleOf),
+      restored: Array.from(creator.restored, titleOf).filter((each) => each !== "Namespace shop"),
       existing: Array.from(creator.existing, titleOf),
       failures: Array.from(creator.failures, ([each, why]) => `${titleOf(each)}: ${why.message}`),
     };
@@ -120,7 +125,7 @@ const refusal = () => badRequest("refused");
 
 test("objects get their status and their owners' new UIDs, and the namespace is finished last", async () => {
   const api = new Api();
-  const restored = ["Secret password", "Job run", "CronJob nightly", "Namespace shop"];
+  const restored = ["Secret password", "Job run", "CronJob nightly"];
   expect(await api.restore(cronJob, job, secret)).toEqual({ restored, existing: [], failures: [] });
   const { uid } = (await api.find("CronJob nightly")).metadata;
   expect(await api.find("Job run")).toMatchObject({
@@ -128,7 +133,7 @@ test("objects get their status and their owners' new UIDs, and the namespace is 
     spec: { suspend: false },
     status: { succeeded: 1 },
   });
-  expect(api.titlesOf("patch")).toEqual(["Job run", ...restored]);
+  expect(api.titlesOf("patch")).toEqual(["Job run", ...restored, "Namespace shop"]);
   expect((await Promise.all(restored.map((each) => api.find(each)))).filter(isUnfinished)).toEqual(
     [],
   );
@@ -157,10 +162,7 @@ test("a Job that its CronJob has deleted stays deleted, unlike a Secret", async 
   const api = new Api();
   await api.add("CronJob nightly");
   const { restored, existing } = await api.restore(cronJob, job, secret);
-  expect([restored, existing]).toEqual([
-    ["Secret password", "Namespace shop"],
-    ["CronJob nightly"],
-  ]);
+  expect([restored, existing]).toEqual([["Secret password"], ["CronJob nightly"]]);
   await api.add("Job run");
   expect((await api.restore(job)).existing).toContain("Job run");
 });
@@ -198,9 +200,10 @@ describe("a refusal", () => {
     const api = new Api();
     api.refuse("create", "Secret", refusal);
     expect(await api.restore(secret, cronJob)).toMatchObject({
-      restored: ["CronJob nightly", "Namespace shop"],
+      restored: ["CronJob nightly"],
       failures: ["Secret password: refused"],
     });
+    expect(isUnfinished(await api.find("Namespace shop"))).toBe(true);
     expect(api.clock.elapsed()).toBe(0);
   });
 
@@ -238,13 +241,22 @@ describe("a refusal", () => {
     const api = new Api();
     const orphan = saved("Secret orphan", {}, "Shop gone");
     api.refuse("create", "CronJob", refusal);
-    const { restored } = await api.restore(cronJob, secret, orphan);
-    expect(restored).toEqual(["Secret orphan", "Namespace shop"]);
+    await api.restore(cronJob, secret, orphan);
+    expect(api.titlesOf("patch")).toEqual(["Secret orphan"]);
     expect((await api.find("Secret orphan")).metadata.ownerReferences).toBeUndefined();
     api.beforeWrite = undefined;
     await api.restore(cronJob, secret);
     expect((await api.find("Secret password")).metadata.ownerReferences).toHaveLength(1);
   });
+});
+
+test("an object that is being deleted is a failure", async () => {
+  const api = new Api();
+  await api.add("Secret a", { metadata: { name: "a", finalizers: ["example.com/hold"] } });
+  await api.delete(targetOf("Secret a"));
+  expect((await api.restore(saved("Secret a"))).failures).toEqual([
+    "Secret a: it is still being deleted",
+  ]);
 });
 
 test("a lost connection ends the restore", async () => {
@@ -294,30 +306,16 @@ describe("a custom resource", () => {
     const api = new Api();
     api.resources.push({ ...collectionOf("Shop"), kind: "Till", resource: "tills" });
     api.clock.after(3000, () => api.serve("Shop"));
-    expect((await api.restore(shop)).restored).toEqual([SHOPS, "Shop a", "Namespace shop"]);
+    expect((await api.restore(shop, definitions[1]!)).restored).toEqual([SHOPS, "Shop a"]);
     expect(await api.find("Shop a")).toHaveProperty("status.phase", "saved");
     expect(isUnfinished(await api.find(SHOPS))).toBe(false);
     expect(api.clock.elapsed()).toBeLessThan(10_000);
   });
 
-  test("leaves an existing CRD alone, but finishes that of an interrupted restore", async () => {
-    const [complete, interrupted] = [new Api(true), new Api(true)];
-    await complete.add(SHOPS);
-    expect(await complete.restore(shop)).toEqual({
-      restored: ["Shop a", "Namespace shop"],
-      existing: [],
-      failures: [],
-    });
-    interrupted.refuse("patch", "CustomResourceDefinition", refusal);
-    await interrupted.restore(shop);
-    interrupted.beforeWrite = undefined;
-    expect((await interrupted.restore(shop)).restored).toEqual([SHOPS]);
-  });
-
   test("fails at once if its CRD is refused", async () => {
     const api = new Api();
     api.refuse("create", "CustomResourceDefinition", refusal);
-    expect((await api.restore(shop)).failures).toEqual([
+    expect((await api.restore(shop, definitions[1]!)).failures).toEqual([
       `${SHOPS}: refused`,
       "Shop a: the cluster does not serve the kind Shop in example.com/v1",
     ]);
@@ -332,7 +330,8 @@ test.each<[string, string, object | undefined, object]>([
 ])("a repeat %s", async (_, title, status, expected) => {
   const api = new Api(true);
   const { name } = targetOf(title);
-  await api.add(title, { metadata: { name, labels: { "kubun.dev/restoring": "true" } } });
+  const metadata = { name, labels: { "kubun.dev/restoring": "true" } };
+  await api.add(title, { metadata, spec: { template: {} } });
   if (status) await api.patch({ ...targetOf(title), subresource: "status" }, "merge", { status });
   await api.restore(saved(title, { spec: { template: {} }, status: { succeeded: 1 } }));
   expect(await api.find(title)).toMatchObject({ status: expected });

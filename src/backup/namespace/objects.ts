@@ -1,11 +1,14 @@
 // Decides which of a namespace's saved objects are created again, in which order and in which form.
+
+import { isComposite } from "../../api/equal.ts";
 import type * as batch from "../../api/gen/batch/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import type { KubeObject } from "../../api/object.ts";
+import { fieldAt, type KubeObject } from "../../api/object.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 import { groupKindOf } from "../../api/rules/references/objects.ts";
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { withoutToken } from "../clone/identity.ts";
+import type { LiveObjects } from "./live.ts";
 
 /** An object has this label from its creation until it has its status and its owners. */
 export const UNFINISHED_LABEL = "kubun.dev/restoring";
@@ -13,10 +16,23 @@ export const UNFINISHED_LABEL = "kubun.dev/restoring";
 export const isUnfinished = ({ metadata }: KubeObject): boolean =>
   metadata.labels?.[UNFINISHED_LABEL] !== undefined;
 
+export const isClaim = (object: KubeObject): object is core.PersistentVolumeClaim =>
+  groupKindOf(object) === "/PersistentVolumeClaim";
+
+export const definitionOf = (
+  object: KubeObject,
+  definitions: readonly KubeObject[],
+): KubeObject | undefined =>
+  definitions.find(
+    (each) =>
+      `${fieldAt(each, "spec.group")}/${fieldAt(each, "spec.names.kind")}` === groupKindOf(object),
+  );
+
 const LAST = Number.MAX_SAFE_INTEGER;
 
 /** Other kinds have rank 1, so that pods find their configuration and policies in place. */
 const ranks: Readonly<Record<string, number>> = {
+  "apiextensions.k8s.io/CustomResourceDefinition": -1,
   "/LimitRange": 0,
   "/ServiceAccount": 0,
   "/Pod": 2,
@@ -34,12 +50,16 @@ const ranks: Readonly<Record<string, number>> = {
 const podControllers = /^(ReplicationController|ReplicaSet|DaemonSet|StatefulSet|Job|Node)$/;
 const sliceControllers = /^endpointslice(mirroring)?-controller\.k8s\.io$/;
 
-export const controllerOf = ({ metadata }: KubeObject) =>
+const controllerOf = ({ metadata }: KubeObject) =>
   metadata.ownerReferences?.find(({ controller }) => controller);
 
-/** Whether an owner that still exists has had its own reasons to delete the object. */
-export const isRevisionOrRun = (object: KubeObject): boolean =>
-  /^(\/Pod|apps\/(ReplicaSet|ControllerRevision)|batch\/Job)$/.test(groupKindOf(object));
+/** Whether the owner of a missing revision or run exists, and so had its reasons to delete it. */
+export async function wasRetired(object: KubeObject, live: LiveObjects): Promise<boolean> {
+  const kinds = /^(\/Pod|apps\/(ReplicaSet|ControllerRevision)|batch\/Job)$/;
+  const reference = kinds.test(groupKindOf(object)) ? controllerOf(object) : undefined;
+  const owner = reference && (await live.find(reference));
+  return owner !== undefined && !isUnfinished(owner);
+}
 
 /** Whether the cluster makes the object again by itself, or it must not come back. */
 function isLeftOut(object: KubeObject, selecting: ReadonlySet<string | undefined>): boolean {
@@ -138,7 +158,7 @@ const adaptations: Readonly<Record<string, (object: never) => KubeObject>> = {
 export function forCreation(saved: KubeObject): KubeObject {
   const { metadata, ...rest } = adaptations[groupKindOf(saved)]?.(saved as never) ?? saved;
   const { name, generateName, namespace, annotations, finalizers } = metadata;
-  const labels = { ...metadata.labels, [UNFINISHED_LABEL]: "true" };
+  const labels = { [UNFINISHED_LABEL]: "true", ...metadata.labels };
   return { ...rest, metadata: { name, generateName, namespace, labels, annotations, finalizers } };
 }
 
@@ -156,6 +176,13 @@ export function formsOf(object: KubeObject): KubeObject[] {
     ...object,
     spec: { ...spec, ...change },
   }));
+}
+
+/** The paths of the fields that only `saved` has. */
+export function lostFields(saved: unknown, live: unknown, path = ""): string[] {
+  if (live === undefined && saved !== null) return [path];
+  if (!isComposite(saved) || !isComposite(live)) return [];
+  return Object.keys(saved).flatMap((key) => lostFields(saved[key], live[key], `${path}.${key}`));
 }
 
 function jobStatus({ status = {} }: batch.Job): batch.JobStatus {

@@ -13,19 +13,21 @@ import {
 } from "../../cluster/model/stored-object.ts";
 import { migrateRecord } from "../../migrations/cluster/mod.ts";
 import { FORMAT, newerFormatMessage } from "../../migrations/format.ts";
+import { readText } from "../../platform/files.ts";
 import { temporaryDirectory } from "../../platform/temporary-directory.ts";
+import { type Contents, contentsOf } from "../contents.ts";
 import { editEncrypted } from "../encryption.ts";
 import { decodeStoredObject } from "../separate.ts";
 import {
   type BackupHeader,
   type BackupPart,
   type FilePart,
+  type IndexPart,
   isFilePart,
   latin1,
   volumeDirectoryAt,
 } from "../state.ts";
 import { TreeWriter } from "../write-tree.ts";
-import { NamespaceNotSaved } from "./other-backups.ts";
 
 const VOLUME_KEY = "persistentvolumes/";
 const DEFINITION_KEY = "apiextensions.k8s.io/customresourcedefinitions/";
@@ -36,7 +38,14 @@ export interface SavedNamespace {
   objects: KubeObject[];
   /** All PersistentVolumes, by name. */
   volumes: Map<string, core.PersistentVolume>;
+  /** The other cluster-scoped objects, and other namespaces' RoleBindings and Services. */
+  outside: KubeObject[];
+  /** The CRDs among them. */
   definitions: KubeObject[];
+  /** Each object as it was stored, but decrypted. */
+  stored: Map<KubeObject, StoredObject>;
+  /** The certificate of its cluster's CA. */
+  ca: string | undefined;
   /** The keys of the objects that cannot be decoded. */
   undecodable: string[];
 }
@@ -49,13 +58,19 @@ export interface Choice {
   wantsImages(directory: string): boolean;
 }
 
-const isNeeded = (key: string, namespace: string): boolean =>
+/** RESOURCE/NAME or GROUP/RESOURCE/NAME. */
+const CLUSTER_SCOPED = /^(?!namespaces\/|minions\/|ranges\/)([^/]*\.[^/]*\/)?[^/.]+\/[^/]+$/;
+
+const isOwn = (key: string, namespace: string): boolean =>
   key === `namespaces/${namespace}` ||
-  key.startsWith(VOLUME_KEY) ||
-  key.startsWith(DEFINITION_KEY) ||
   (key.split("/").slice(1).at(-2) === namespace && !key.startsWith("events/"));
 
-/** The entries that may have the keys of encrypted objects. They precede all volumes and images. */
+const isNeeded = (key: string, namespace: string): boolean =>
+  isOwn(key, namespace) ||
+  CLUSTER_SCOPED.test(key) ||
+  /^(rolebindings|services\/specs)\//.test(key);
+
+/** The entries with the CA and the keys of encrypted objects. They precede all volumes and images. */
 const isSetting = (top: string): boolean => /^(pki|spec-files|manifest-edits)$/.test(top);
 const isData = (top: string): boolean => isNodeDir(top) || top.startsWith("restored-");
 
@@ -70,28 +85,44 @@ async function decode(
   const encrypted = stored.filter(isEncrypted);
   const count = plain.length;
   await editEncrypted(encrypted, cluster, settingsDir, (object) => plain[plain.push(object) - 1]!);
-  const saved = { objects: [], volumes: new Map(), definitions: [], undecodable: [] } as Omit<
-    SavedNamespace,
-    "header" | "namespace"
-  >;
+  const saved: Omit<SavedNamespace, "header" | "namespace"> = {
+    objects: [],
+    volumes: new Map(),
+    outside: [],
+    definitions: [],
+    stored: new Map(),
+    ca: readText(join(settingsDir, "pki/ca.crt")),
+    undecodable: [],
+  };
   let namespace: core.Namespace | undefined;
   for (const each of [...plain, ...encrypted.slice(plain.length - count)]) {
     const key = relativeKeyOf(each, storePrefixOf(cluster));
     const object = decodeStoredObject<KubeObject>(each);
-    if (!object?.metadata || !object.kind) saved.undecodable.push(key);
-    else if (key === `namespaces/${name}`) namespace = object as core.Namespace;
-    else if (key.startsWith(DEFINITION_KEY)) saved.definitions.push(object);
+    if (!object?.metadata || !object.kind) {
+      if (isOwn(key, name) || key.startsWith(VOLUME_KEY)) saved.undecodable.push(key);
+      continue;
+    }
+    saved.stored.set(object, each);
+    if (key.startsWith(DEFINITION_KEY)) saved.definitions.push(object);
+    if (key === `namespaces/${name}`) namespace = object as core.Namespace;
     else if (object.metadata.namespace === name) saved.objects.push(object);
     else if (key.startsWith(VOLUME_KEY))
       saved.volumes.set(object.metadata.name!, object as core.PersistentVolume);
+    else if (!object.metadata.deletionTimestamp) saved.outside.push(object);
   }
-  if (!namespace || namespace.metadata.deletionTimestamp)
-    throw new NamespaceNotSaved(header, name, namespace !== undefined);
+  if (!namespace || namespace.metadata.deletionTimestamp) {
+    const fact = namespace ? `has ${name} as it was being deleted` : `has no namespace ${name}`;
+    const names = header.namespaceUids?.map(([each]) => each).join(", ");
+    throw new UsageError(
+      `the backup of the cluster ${cluster.name ?? cluster.id} from ${header.takenAt} ${fact}: restore an earlier backup${names ? `, or one of its namespaces: ${names}` : ""}`,
+    );
+  }
   return { ...saved, header: { ...header, cluster }, namespace };
 }
 
 export interface Unpacked {
   saved: SavedNamespace;
+  contents: Contents;
   /** The directory with a volume's data. Undefined if the backup lacks it, or it was not chosen. */
   pathOf(directory: string): string | undefined;
   /** About what the file system could not store. */
@@ -113,6 +144,7 @@ export async function unpackNamespace(
   using settings = new TreeWriter(settingsDir.path);
   using data = new TreeWriter(dir);
   const stored: StoredObject[] = [];
+  const index: IndexPart[] = [];
   const paths = new Map<string, string>();
   let header: BackupHeader | undefined;
   let known: { saved: SavedNamespace; choice: Choice } | undefined;
@@ -140,8 +172,7 @@ export async function unpackNamespace(
     const top = path?.split("/", 1)[0];
     if (!known && top !== undefined && !isData(top)) {
       writer = settings;
-      const isKey = isSetting(top) && stored.some(isEncrypted);
-      return isKey ? settings.add(part) : settings.skip(part as never);
+      return isSetting(top) ? settings.add(part) : settings.skip(part as never);
     }
     known ??= await afterSettings();
     writer = data;
@@ -166,11 +197,13 @@ export async function unpackNamespace(
       for (const object of part.objects)
         if (isNeeded(relativeKeyOf(object, prefix), name)) stored.push(object);
     } else if (isFilePart(part)) await addFile(part);
+    else index.push(part);
   known ??= await afterSettings();
   await data.finish();
   const pathOf = (directory: string): string | undefined => {
     const path = paths.get(directory);
     return path !== undefined && existsSync(path) ? path : undefined;
   };
-  return { saved: known.saved, pathOf, notes: data.losses.notes() };
+  const contents = contentsOf({ header: header!, index: index.length > 0 ? index : undefined });
+  return { saved: known.saved, contents, pathOf, notes: data.losses.notes() };
 }

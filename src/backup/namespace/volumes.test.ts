@@ -116,8 +116,8 @@ class Restore {
       ownNodes: ["own"],
       realNodes: async () => this.nodes,
       listVolumes: async (name: string) => ({ dir: `/${name}/node/volumes`, names: this.onNode }),
-      addVolume: async (...args: string[]) => {
-        this.deliveries.push([...args, this.volumes.length].join(" "));
+      addVolume: async (node: string, to: { directory: string }, from: string) => {
+        this.deliveries.push([node, to.directory, from, this.volumes.length].join(" "));
         return ["the node's warning"];
       },
     } as unknown as RunningCluster;

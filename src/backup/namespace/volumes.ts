@@ -222,7 +222,7 @@ export async function restoreVolume(
   await replaceVolume(api, reserved);
   if (delivery) {
     const { node, directory } = delivery;
-    for (const line of await running.addVolume(node, directory, from(directory))) note(line);
+    for (const line of await running.addVolume(node, { directory }, from(directory))) note(line);
   } else if (decision === "keep")
     note(
       `The PVC ${claim.metadata.name} keeps its current data. To get the backup's, delete it first.`,

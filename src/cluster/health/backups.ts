@@ -3,7 +3,7 @@ import { s3FileError } from "../credentials/s3-settings.ts";
 import { isS3 } from "../model/backup-settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { INCOMPLETE_BACKUP_FILE, RESTORED_VOLUMES_DIR } from "../model/layout.ts";
+import { DELIVERIES_FILE, INCOMPLETE_BACKUP_FILE, RESTORED_VOLUMES_DIR } from "../model/layout.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { tryReadDir, tryReadJson } from "../model/state-dir.ts";
 
@@ -62,7 +62,25 @@ export function incompleteBackupProblems(dir: DataDir): Problem[] {
   return last ? [problem("BackupIncomplete", last.file, last.missing)] : [];
 }
 
+export interface Delivery {
+  node: string;
+  /** The directory on that node which gets its newer data, if it has any. */
+  setAside?: string | undefined;
+}
+
+/** By the name of the volume. */
+export const readDeliveries = (dir: DataDir): Record<string, Delivery> =>
+  tryReadJson(dir.file(DELIVERIES_FILE)) ?? {};
+
+/** The restored volumes of other machines that still wait, and those that replaced newer data. */
 export function waitingVolumeProblems(dir: DataDir): Problem[] {
   const names = tryReadDir(dir.file(RESTORED_VOLUMES_DIR)).filter((name) => !name.startsWith("."));
-  return names.length > 0 ? [problem("VolumeWaiting", names.join(", "))] : [];
+  const places = Object.entries(readDeliveries(dir)).flatMap(([name, { node, setAside }]) =>
+    setAside && !names.includes(name) ? `${setAside} on node ${node}` : [],
+  );
+  const record = dir.file(DELIVERIES_FILE);
+  return [
+    ...(names.length > 0 ? [problem("VolumeWaiting", names.join(", "))] : []),
+    ...(places.length > 0 ? [problem("VolumeSetAside", record, places.join(", "))] : []),
+  ];
 }

@@ -27,6 +27,8 @@ export const RESTORED_IMAGES_PREFIX = "restored-images-";
 export const UPGRADE_BACKUP = "before-upgrade.backup";
 /** In a restored cluster, the volumes of other machines, until their nodes have them. */
 export const RESTORED_VOLUMES_DIR = "restored-volumes";
+/** Says where those volumes went, and where the newer data of their nodes was set aside. */
+export const DELIVERIES_FILE = "delivered-volumes.json";
 /** Exists while the last backup is one that lacks some of its volumes or images. */
 export const INCOMPLETE_BACKUP_FILE = "backup-incomplete.json";
 /** In a clone, what its source uses: see source-use.ts. */
@@ -67,6 +69,7 @@ const layout: Readonly<Record<string, Entry>> = {
   [RESTORED_VOLUMES_DIR]: { backup: true, clone: true },
   "source-use\\.json": { backup: true, clone: true },
   "backup-images\\.json": {},
+  "delivered-volumes\\.json": {},
   registry: { backup: true, clone: true },
   // The names of its images have the port in them.
   "registry/port": { backup: true },

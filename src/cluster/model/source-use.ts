@@ -3,7 +3,7 @@
 import { join, resolve } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
-import { readJson } from "../../platform/files.ts";
+import { readJson, writeDurable } from "../../platform/files.ts";
 import { SOURCE_USE_FILE } from "./layout.ts";
 
 export interface SourceUse {
@@ -17,8 +17,39 @@ export interface SourceUse {
   ownPorts: number[];
 }
 
-export const readSourceUse = (dataDir: string): SourceUse | undefined =>
+interface SourceUseFile extends SourceUse {
+  /** What else holds for the namespaces that were restored from another cluster. */
+  namespaces?: Record<string, SourceUse | undefined>;
+}
+
+const readFile = (dataDir: string): SourceUseFile | undefined =>
   readJson(join(dataDir, SOURCE_USE_FILE));
+
+/** @param namespace adds its own record */
+export function readSourceUse(dataDir: string, namespace = ""): SourceUse | undefined {
+  const file = readFile(dataDir);
+  const own = new Map(Object.entries(file?.namespaces ?? {})).get(namespace);
+  if (!file || !own) return file;
+  return {
+    places: [...file.places, ...own.places],
+    hostPorts: [...file.hostPorts, ...own.hostPorts],
+    hostNetworkImages: [...file.hostNetworkImages, ...own.hostNetworkImages],
+    ownPorts: file.ownPorts,
+  };
+}
+
+/** @param use undefined removes the record of a namespace */
+export function writeSourceUse(
+  dataDir: string,
+  use: SourceUse | undefined,
+  namespace?: string,
+): void {
+  const file = readFile(dataDir);
+  if (!file && !use) return;
+  const nothing = { places: [], hostPorts: [], hostNetworkImages: [], ownPorts: [] };
+  const change = namespace ? { namespaces: { ...file?.namespaces, [namespace]: use } } : use;
+  writeDurable(join(dataDir, SOURCE_USE_FILE), JSON.stringify({ ...nothing, ...file, ...change }));
+}
 
 /** Pods commonly mount these without `readOnly`, and keep no data in them. */
 const NO_DATA = /^\/(proc|sys|lib\/modules|etc\/(localtime|timezone))(\/|$)/;

@@ -58,10 +58,10 @@ export async function whyHeldBack(
   context: HoldBackContext,
 ): Promise<string | undefined> {
   const dataDir = dirname(context.home.dir);
-  const use = readSourceUse(dataDir);
+  const use = readSourceUse(dataDir, pod.metadata.namespace);
   if (!use) return undefined;
   const because = (what: string, kind: string): string =>
-    `The pod would ${what}, which the source of this cluster uses. To allow that, copy the cluster with --share=${kind}, or delete ${join(dataDir, SOURCE_USE_FILE)}`;
+    `The pod would ${what}, which the source of this copy uses. To allow that, clone or restore with --share=${kind}, or delete ${join(dataDir, SOURCE_USE_FILE)}`;
   const port = hostPortsOf(pod).find((each) => use.hostPorts.includes(each));
   if (port) return because(`take the host port ${port}`, "ports");
   if (hostNetworkImagesOf(pod).some((image) => use.hostNetworkImages.includes(image)))

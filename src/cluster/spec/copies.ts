@@ -1,6 +1,6 @@
 // The copies of the files that a ClusterSpec names. A copy has the content that the cluster runs with.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { dirname, isAbsolute, join, resolve } from "node:path";
+import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import {
   copyNameOf,
   copyOf,
@@ -178,6 +178,17 @@ export async function copyInputs(
   for (const path of await pathsOf(spec, "input"))
     if (!except.includes(path) && !isRejected(path, dir))
       copyDurably(originalOf(path, dir.path), copyOf(path, dir.path));
+  await copyNamedFiles(spec, dir.path);
+}
+
+/** Copies the files that the input files name in turn. The copy of one that is gone stays. */
+export async function copyNamedFiles(spec: SpecSettings, dataDir: string): Promise<void> {
+  const inputs = await pathsOf(spec, "input");
+  if (inputs.length === 0) return;
+  const { namedFilesOf } = await import("./named-files.ts");
+  const ofInputs = inputs.map((path) => copyOf(path, dataDir));
+  for (const { original, copy } of namedFilesOf(inputs, dataDir))
+    if (!ofInputs.includes(copy)) copyDurably(original, copy);
 }
 
 /** Deletes the copies of files that the spec no longer names. */
@@ -185,7 +196,9 @@ export async function pruneCopies(spec: SpecSettings, dataDir: string): Promise<
   const dir = join(dataDir, SPEC_FILES_DIR);
   const inputs = await pathsOf(spec, "input");
   if (inputs.length === 0) return rmSync(dir, { recursive: true, force: true });
-  const needed = inputs.map(copyNameOf);
+  const { namedFilesOf } = await import("./named-files.ts");
+  const named = Array.from(namedFilesOf(inputs, dataDir), ({ copy }) => basename(copy));
+  const needed = [...inputs.map(copyNameOf), ...named];
   for (const name of tryReadDir(dir))
     if (!needed.includes(name)) rmSync(join(dir, name), { recursive: true });
 }

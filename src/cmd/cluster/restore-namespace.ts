@@ -1,8 +1,11 @@
 // `kubun restore --namespace`: puts one namespace of a backup into a running cluster.
 
-import type { BackupLocation } from "../../backup/location.ts";
-import { findBackupWith, NamespaceNotSaved } from "../../backup/namespace/other-backups.ts";
-import { restoreNamespace } from "../../backup/namespace/restore.ts";
+import {
+  type NamespaceOptions,
+  type NamespaceResult,
+  restoreNamespace,
+} from "../../backup/namespace/restore.ts";
+import { nameOf } from "../../backup/namespace/selection.ts";
 import { RunningCluster } from "../../backup/running-cluster.ts";
 import type { BackupPart } from "../../backup/state.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
@@ -18,20 +21,53 @@ import { runAsMappedRoot } from "../model/mapped-root.ts";
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
-export interface BackupSource {
-  /** @param waits is aborted by a signal that arrives while the parts are read */
-  open(waits: AbortController): Promise<AsyncIterable<BackupPart>>;
-  /** Where the file is. Undefined for standard input. */
-  location(): BackupLocation | undefined;
+function describeUnasked({ unasked }: NamespaceResult): string[] {
+  const byNamespace = Map.groupBy(unasked, ({ metadata }) => metadata.namespace);
+  return Array.from(byNamespace, ([namespace, objects]) => {
+    const names = [...(namespace ? ["--namespace", namespace] : []), ...objects.map(nameOf)];
+    return `these are outside the namespace, so they come back only if you name them: ${names.join(" ")}`;
+  });
 }
 
-/** Returns the exit code. */
+/** @throws if the namespace is not whole */
+function report(result: NamespaceResult, where: string, dryRun: boolean): void {
+  const { objects, images, volumes, isListing } = result;
+  const items = [
+    ...objects,
+    ...images.map((image) => `the image ${image}`),
+    ...volumes.map((claim) => `the data of ${claim}`),
+  ];
+  const counts = `${plural(objects.length, "object")}, ${plural(images.length, "image")} and ${plural(volumes.length, "volume")}`;
+  const title = isListing
+    ? `${items.length > 0 ? "These are" : "Nothing is"} missing from`
+    : `${dryRun ? "Would restore" : "Restored"} ${counts} to`;
+  process.stdout.write(
+    `${[`${title} ${where}, as of ${result.takenAt}`, ...items].join("\n  ")}\n`,
+  );
+  if (result.existing > 0) note(`Left ${plural(result.existing, "existing object")} unchanged.`);
+  const problems = [...result.problems, ...describeUnasked(result)];
+  if (isListing && items.length > 0) {
+    for (const line of problems) note(line);
+    throw new UsageError(
+      "nothing was restored, because the namespace exists: name the objects that you want, or pass --all",
+    );
+  }
+  if (problems.length > 0)
+    throw new Error(
+      `these ${dryRun ? "would not be" : "were not"} restored; fix the causes and repeat the command:\n  ${problems.join("\n  ")}`,
+    );
+}
+
+/**
+ * Returns the exit code.
+ * @param open its argument is aborted by a signal that arrives while the parts are read
+ */
 export async function restoreIntoCluster(
-  backup: BackupSource,
+  open: (waits: AbortController) => Promise<AsyncIterable<BackupPart>>,
   selector: ClusterSelector,
-  name: string,
-  emptyVolumes: boolean,
+  request: Omit<NamespaceOptions, "nodes" | "signal" | "note">,
 ): Promise<number> {
+  const { name } = request;
   const { dir, cluster } = await findCluster(selector, { writes: true, lockMode: "shared" });
   if (cluster.worker)
     throw new UsageError("this machine is a worker node: restore on a control plane's machine");
@@ -45,23 +81,8 @@ export async function restoreIntoCluster(
     cluster.runtime === "none" ? undefined : await openAllNodes({ "data-dir": dir.path });
   const nodes = [...(stores?.byName.values() ?? [])];
   const waits = new AbortController();
-  const options = { name, emptyVolumes, nodes, signal: waits.signal, note };
-  const result = await restoreNamespace(await backup.open(waits), running, options).catch(
-    async (error: unknown) => {
-      if (!(error instanceof NamespaceNotSaved)) throw error;
-      const location = backup.location();
-      const other =
-        location && (await findBackupWith(location, name, [cluster.id, error.clusterId]));
-      throw other ? new UsageError(`${error.fact}: restore ${other}, which has it`) : error;
-    },
-  );
-  const counts = `${plural(result.objects, "object")}, ${plural(result.images, "image")} and ${plural(result.volumes, "volume")}`;
-  process.stdout.write(
-    `Restored ${counts} to the namespace ${name} of ${clusterTitle(dir)}, as of ${result.takenAt}\n`,
-  );
-  if (result.existing > 0) note(`Left ${plural(result.existing, "existing object")} unchanged.`);
-  if (result.problems.length === 0) return 0;
-  throw new Error(
-    `these were not restored; fix the causes and repeat the command:\n  ${result.problems.join("\n  ")}`,
-  );
+  const options = { ...request, nodes, signal: waits.signal, note };
+  const result = await restoreNamespace(await open(waits), running, options);
+  report(result, `the namespace ${name} of ${clusterTitle(dir)}`, request.dryRun);
+  return 0;
 }

@@ -21,7 +21,6 @@ import { clusterNameFlag, lockClusterToStart } from "../model/find-cluster.ts";
 import { bool, command, type Flag, optionalText, UsageError } from "../model/flags.ts";
 import { interruptible } from "../model/interruptible.ts";
 import { runAsMappedRoot } from "../model/mapped-root.ts";
-import type { BackupSource } from "./restore-namespace.ts";
 
 const cidr = (help: string): Flag<string | undefined> => ({
   ...optionalText(
@@ -83,9 +82,9 @@ async function deliver(dir: DataDir): Promise<void> {
 export default command({
   name: "restore",
   progressMessage: "restoring the cluster",
-  usage: "FILE",
+  usage: "FILE [TYPE/NAME...]",
   description:
-    "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten. With --namespace, the running cluster gets what it lacks of that namespace.",
+    "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten. With --namespace, a deleted namespace comes back whole. One that exists gets the named objects with what they need; without names, the command lists what it lacks.",
   examples: [
     [
       "kubun restore dev.backup --name dev",
@@ -94,6 +93,10 @@ export default command({
     [
       "kubun restore dev.backup --name dev --namespace shop",
       "Bring back the deleted namespace shop in the running cluster dev",
+    ],
+    [
+      "kubun restore dev.backup --name dev --namespace shop pvc/data",
+      "Bring back one deleted PVC with its data",
     ],
     [
       "kubun restore cluster.db --files saved --name dev",
@@ -109,6 +112,8 @@ export default command({
       ),
       short: "n",
     },
+    all: bool(false, "with --namespace: restore every object that an existing namespace lacks"),
+    "dry-run": bool(false, "with --namespace: list what would be restored, and change nothing"),
     "data-dir": optionalText(
       "DIR",
       "data directory of the new cluster, which must be empty (default: .kubun, unless there is a name)",
@@ -128,25 +133,29 @@ export default command({
     // Set for the process that gives a restored cluster's volumes to the nodes of other machines.
     deliver: { ...bool(false, ""), hidden: true },
   },
-  maxArguments: 1,
-  async run(values, [source]) {
+  maxArguments: Number.POSITIVE_INFINITY,
+  async run(values, [source, ...objects]) {
     if (values.deliver) return await deliver(new DataDir(values["data-dir"]!));
     if (!source)
       throw new UsageError("restore needs a backup to read: kubun restore FILE --name NAME");
     if (values.namespace !== undefined) {
       const other = (["pod-cidr", "service-cidr"] as const).find((flag) => values[flag]);
-      if (other || values.share.length > 0)
-        throw new UsageError(
-          `--${other ?? "share"} is for a new cluster, and can't be used with --namespace`,
-        );
+      if (other)
+        throw new UsageError(`--${other} is for a new cluster, and can't be used with --namespace`);
       const { restoreIntoCluster } = await import("./restore-namespace.ts");
-      const backup: BackupSource = {
-        open: (waits) => open(source, values["s3-config"], values.files, () => {}, waits),
-        location: () =>
-          source === "-" ? undefined : openLocation(source, values["s3-config"], true).location,
-      };
-      return await restoreIntoCluster(backup, values, values.namespace, values["empty-volumes"]);
+      const backup = (waits: AbortController) =>
+        open(source, values["s3-config"], values.files, () => {}, waits);
+      return await restoreIntoCluster(backup, values, {
+        name: values.namespace,
+        objects,
+        all: values.all,
+        dryRun: values["dry-run"],
+        share: values.share,
+        emptyVolumes: values["empty-volumes"],
+      });
     }
+    const extra = objects[0] ?? (values.all ? "--all" : values["dry-run"] && "--dry-run");
+    if (extra) throw new UsageError(`${extra} needs --namespace`);
     const { dir, name } = await lockClusterToStart(values);
     const notes: string[] = [];
     const note = (line: string) => void notes.push(line);

@@ -73,7 +73,7 @@ test.skipIf(lacks(...containers))(
     expect(await ids()).toBe(before);
 
     await host.sh(`kubun backup again.backup
-      kubectl delete pod db; kubectl delete pvc dynamic; kubun restore again.backup -n default`);
+      kubectl delete pod db; kubectl delete pvc dynamic; kubun restore again.backup -n default --all`);
     expect(await ids()).toBe(before);
   },
   600_000,

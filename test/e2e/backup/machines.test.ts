@@ -151,7 +151,7 @@ describe.skipIf(lacks(...containers, ...postgres, "pgbench"))("a database on a w
     "moves to another node when its namespace is restored after the machine's removal",
     async () => {
       await one.sh("kubectl delete node two; kubectl -n team delete pod db-0 --force");
-      await one.sh("kubun restore shop.backup -n team");
+      await one.sh("kubun restore shop.backup -n team pvc/data-db-0");
       await expectSavedDatabase(one, "one");
       await one.sh("kubun backup now.backup");
       expect(await problemsOn(one)).not.toContain("BackupIncomplete");

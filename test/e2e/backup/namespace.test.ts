@@ -109,11 +109,6 @@ describe.skipIf(lacks(...containers))("a deleted namespace", () => {
         code: 2,
         stderr: expect.stringMatching(/has no namespace other.* namespaces: default, .*team/),
       });
-      await host.sh("mkdir later; cp shop.backup later/f; kubun backup later/f");
-      expect(await restore("later/f", "-n", "team")).toMatchObject({
-        code: 2,
-        stderr: expect.stringMatching(/has no namespace team: restore \S*later\/f.previous/),
-      });
       expect(await restore("bare.backup", "-n", "team")).toMatchObject({
         code: 2,
         stderr: expect.stringContaining("--empty-volumes"),
@@ -166,9 +161,16 @@ EOF`);
     "is not overwritten by another restore",
     async () => {
       await host.sh("kubectl exec db-0 -- bun -e \"fs.writeFileSync('/data/id', 'newer')\"");
-      expect(await host.sh("kubun restore shop.backup -n team")).toStartWith(
+      expect(await host.sh("kubun restore shop.backup -n team --all")).toStartWith(
         "Restored 0 objects, 0 images and 0 volumes",
       );
+      expect(await host.sh("kubun restore shop.backup -n team")).toStartWith("Nothing is missing");
+      expect(
+        await host.run("kubun restore shop.backup -n team pvc/data-db-0".split(" ")),
+      ).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining("it exists, and is not overwritten"),
+      });
       expect([await askDatabase(host), await get("shop main", "{.spec.size}")]).toEqual([
         "newer",
         "2",
@@ -178,17 +180,43 @@ EOF`);
   );
 
   test(
+    "lists what it lacks, and gets only the named objects with what they need",
+    async () => {
+      await host.sh(
+        "kubectl delete deployment/web job/migrate crd/shops.example.com --cascade=foreground",
+      );
+      expect(await host.run(["kubun", "restore", "shop.backup", "-n", "team"])).toMatchObject({
+        code: 2,
+        stdout: expect.stringMatching(/^ {2}deployment.apps\/web$/m),
+        stderr: expect.stringContaining("--all"),
+      });
+      const planned = await host.sh("kubun restore shop.backup -n team shops/main --dry-run");
+      const restored = await host.sh("kubun restore shop.backup -n team shops/main");
+      expect(restored.split("\n  ").slice(1)).toEqual([
+        "customresourcedefinition.apiextensions.k8s.io/shops.example.com",
+        "secret/password",
+        "shop.example.com/main\n",
+      ]);
+      expect(planned).toBe(restored.replace("Restored", "Would restore"));
+      expect(await host.sh("kubectl get deployments,jobs -o name")).toBe("");
+    },
+    TIMEOUT,
+  );
+
+  test(
     "says what holds a deleted PVC, and SIGTERM ends the wait for it",
     async () => {
       await host.sh(`kubectl patch pvc data-db-0 --type json -p '[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/hold"}]'
         kubectl delete pvc data-db-0 --wait=false`);
-      expect(await host.run(["kubun", "restore", "shop.backup", "-n", "team"])).toMatchObject({
+      expect(
+        await host.run(["kubun", "restore", "shop.backup", "-n", "team", "--all"]),
+      ).toMatchObject({
         code: 2,
         stderr: expect.stringContaining("kubectl -n team delete pod db-0"),
       });
       const output =
         await host.sh(`kubectl delete statefulset db; kubectl delete pod db-0 --now --ignore-not-found
-        kubun restore shop.backup -n team 2>log & pid=$!
+        kubun restore shop.backup -n team sts/db 2>log & pid=$!
         until grep -qs Waiting log; do kill -0 $pid || break; sleep 0.1; done
         kill $pid; wait $pid || cat log`);
       expect(output).toMatch(/Waiting for the deletion of the PVC data-db-0.*interrupted/s);

@@ -33,7 +33,9 @@ for (const commit of releases.slice(releases.indexOf(FIRST_WITH_BACKUPS)))
       expect(await askDatabase(host)).toBe(id);
       expect(await host.sh("kubectl get secret kept -o jsonpath={.data.word}")).toBe(btoa("hello"));
 
-      await host.sh("kubectl delete statefulset,pvc --all; kubun restore shop.backup -n default");
+      await host.sh(
+        "kubectl delete statefulset,pvc --all; kubun restore shop.backup -n default sts/db",
+      );
       expect(await askDatabase(host)).toBe(id);
     },
     300_000,
