@@ -249,11 +249,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "src/backup/prune.ts",
       "src/backup/retention.ts",
     ],
-    tests: [
-      "src/backup/location",
-      "src/backup/named-file",
-      "src/backup/prune",
-    ],
+    tests: ["src/backup/location", "src/backup/named-file", "src/backup/prune"],
   },
   parts: {
     files: ["src/api/codec/part-json.ts", "src/api/known-parts.ts"],
