@@ -270,6 +270,7 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
             expect.stringMatching(new RegExp(`^${link} \\| ${verdict}: .*${sentence.source}`)),
           );
         });
+        if (link.startsWith("Persistent")) await page.waitForText("no node yet");
         expect(await layoutFaultsOn(page)).toEqual([]);
         await keepPicture(name);
         await userOf(page).navigate("#/?namespace=default");

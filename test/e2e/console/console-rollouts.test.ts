@@ -166,7 +166,7 @@ describe.skipIf(lacks("chromium"))("the Applications view calls nothing failed",
     }
     await page.waitForText("No replicas");
     expect(await marks()).toEqual([]);
-    expect(await statusOf("resting", port)).toBe(503);
+    await eventually(async () => expect(await statusOf("resting", port)).toBe(503));
     await page.waitForText("Deployment resting has no ready pods");
   }, 300_000);
 

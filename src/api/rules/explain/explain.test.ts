@@ -94,6 +94,18 @@ describe("a pod", () => {
     expect(told(app("a", podSpec(), stopped))).toEqual(["in progress"]);
   });
 
+  test("that is killed for its deletion has not failed", () => {
+    const status = { ...podStatus({ state: exit(1, 990) }), phase: "Failed" };
+    const pod = object(
+      "v1",
+      "Pod",
+      "p",
+      { spec: podSpec(), status },
+      { deletionTimestamp: at(990) },
+    );
+    expect(told([pod])).toEqual(["in progress"]);
+  });
+
   test("without a node and without a condition blames no scheduler, unless it names one", () => {
     const pending = (more = {}) =>
       app("a", podSpec({}, { nodeName: "", ...more }), { phase: "Pending" });

@@ -4,7 +4,7 @@ import { condition, isReady } from "../conditions.ts";
 import { type ContainerFailure, containerFailures } from "../container-failures.ts";
 import { isSeenSince } from "../events.ts";
 import { pvcNamesOf } from "../pod-references.ts";
-import { containerFieldPath, initAndRegularContainers, isSidecar, isTerminating } from "../pods.ts";
+import { containerFieldPath, initAndRegularContainers, isSidecar } from "../pods.ts";
 import { refOf } from "../references/objects.ts";
 import {
   deletionFacts,
@@ -155,7 +155,9 @@ function readinessGateFacts(pod: core.Pod): Fact[] {
 }
 
 function stateOf(observed: Observations, pod: core.Pod): Explanation | undefined {
-  if (isTerminating(pod)) return explanationOf(pod, "being deleted", deletionFacts(pod));
+  // Its phase becomes Failed if its containers have to be killed.
+  if (pod.metadata.deletionTimestamp)
+    return explanationOf(pod, "being deleted", deletionFacts(pod));
   const { phase, reason = "Failed", message } = pod.status ?? {};
   if (phase === "Succeeded") return undefined;
   if (phase === "Failed") {

@@ -5,7 +5,7 @@ import type * as core from "../../gen/core/v1.ts";
 import type { KubeObject } from "../../object.ts";
 import { condition } from "../conditions.ts";
 import { isSeenSince } from "../events.ts";
-import { isActive, isTerminal, isTerminating } from "../pods.ts";
+import { isActive, isTerminal } from "../pods.ts";
 import { type Explanation, explanationOf, type Fact, factOfEvent } from "./explanation.ts";
 import { controllerOf, type Observations } from "./observations.ts";
 import { explainPod } from "./pods.ts";
@@ -87,7 +87,9 @@ export function explainWorkload(
   const ended = newestOf(pods.filter(isTerminal));
   const isReplaced = (pod: core.Pod): boolean =>
     pods.some((other) => other.status?.phase === "Running" && createdAt(other) >= createdAt(pod));
-  const leaving = pods.filter((pod) => isTerminating(pod) || (pod === ended && !isReplaced(pod)));
+  const leaving = pods.filter(
+    (pod) => pod.metadata.deletionTimestamp || (pod === ended && !isReplaced(pod)),
+  );
   const facts = [
     ...deadlineFacts(workload as apps.Deployment),
     ...refusalFacts(observed, current, wanted),
