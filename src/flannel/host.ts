@@ -10,6 +10,7 @@ import {
   type ListedRoute,
   routeChanges,
 } from "../network/kernel/routes.ts";
+import { cidrOpenings } from "../network/model/openings.ts";
 import { Nft } from "../network/nft.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
@@ -93,7 +94,9 @@ export class Host {
     const names = networks.map(formatNetwork);
     if (names.length === 0) return [];
     // Each network on the host tags its rules separately.
-    return new Firewall(`flannel-${names[0]}`, this.#prefix).allowOnly(isOpen ? names : []);
+    return new Firewall(`flannel-${names[0]}`, this.#prefix).allowOnly(
+      isOpen ? names.flatMap(cidrOpenings) : [],
+    );
   }
 
   /** Subscribes to netlink route events. */

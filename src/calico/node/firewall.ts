@@ -1,8 +1,13 @@
 // Opens the host's firewall for Calico. Felix's tables still drop what the policies deny.
 import { deepEqual } from "../../api/equal.ts";
-import { formatInputMatch } from "../../network/firewall/chains.ts";
 import { Firewall } from "../../network/firewall/firewall.ts";
 import { FirewallReconciler } from "../../network/firewall/reconciler.ts";
+import {
+  cidrOpenings,
+  linkOpenings,
+  type Opening,
+  portOpenings,
+} from "../../network/model/openings.ts";
 import type { Port } from "../../network/model/ports.ts";
 import type { Tunnels } from "../felix/rules/hosts.ts";
 import { networkText } from "../felix/rules/networks.ts";
@@ -19,36 +24,34 @@ export const tunnelPorts = ({ vxlanPort, wireguardPorts }: Tunnels): Port[] =>
 export function firewallOpenings(
   { nodes, pools, podCidrs, felix }: OverlayState,
   prefixes: readonly string[],
-): string[] {
+): Opening[] {
   const ports = [
     { protocol: "tcp", port: BGP_PORT },
     ...tunnelPorts(tunnelsOf(nodes, pools, felix)),
   ];
-  const fromHosts = tunnelSources(nodes, felix).flatMap((host) =>
-    ports.map((port) => formatInputMatch({ source: networkText(host), ...port })),
-  );
-  // With Return, the firewall decides what reaches the host. A CIDR opens only forwarding.
+  const hosts = [...new Set(tunnelSources(nodes, felix).map(networkText))].sort();
+  // With Return, the firewall decides what reaches the host.
   const workloads =
     felix.defaultEndpointToHostAction?.toLowerCase() === "return"
-      ? podCidrs
-      : prefixes.map((prefix) => `${prefix}*`);
-  return [...new Set([...workloads, ...fromHosts])].sort();
+      ? podCidrs.flatMap(cidrOpenings)
+      : prefixes.flatMap((prefix) => linkOpenings(`${prefix}*`));
+  return [...workloads, ...portOpenings(hosts, ports)];
 }
 
 /** Keeps the firewall open for exactly what `openings` returns. */
-export function hostFirewall(openings: () => readonly string[]): FirewallReconciler {
+export function hostFirewall(openings: () => readonly Opening[]): FirewallReconciler {
   const firewall = new Firewall(TAG);
-  let applied: readonly string[] | undefined;
-  return new FirewallReconciler(TAG, () => ({ peers: [] }), {
-    firewall: {
-      generation: () =>
-        applied && !deepEqual(applied, openings()) ? undefined : firewall.generation(),
-      allowOnly() {
-        applied = openings();
-        return firewall.allowOnly(applied);
-      },
+  let applied: readonly Opening[] | undefined;
+  const following = {
+    generation: () =>
+      applied && !deepEqual(applied, openings()) ? undefined : firewall.generation(),
+    allowOnly(wanted: readonly Opening[]) {
+      applied = wanted;
+      return firewall.allowOnly(wanted);
     },
-  });
+    lastChains: [],
+  };
+  return new FirewallReconciler(following, () => ({ openings: openings() }));
 }
 
 export const closeFirewall = (): Promise<unknown> => new Firewall(TAG).removeRules();

@@ -1,6 +1,8 @@
 // What `kubun calico node` does for its host. In kubun's own clusters, the node does all this.
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type Family, familyOf } from "../../api/rules/ip.ts";
+import type { Opening } from "../../network/model/openings.ts";
 import type { Component } from "../../platform/component.ts";
 import type { CalicoDatastore } from "../datastore/model/datastore.ts";
 import { forwardingSysctls } from "../model/workload-sysctls.ts";
@@ -24,7 +26,7 @@ function enableForwarding(family: Family): void {
 
 export class HostSetup {
   readonly #o: HostSetupOptions;
-  #openings: readonly string[] = [];
+  #openings: readonly Opening[] = [];
   #mtu: number | undefined;
 
   constructor(options: HostSetupOptions) {

@@ -1,9 +1,9 @@
 // Asks the kernel what listens on a cluster's ports, and whether it is the cluster.
 import { readdirSync, readlinkSync } from "node:fs";
-import { formatAddress, unmapIPv4 } from "../../api/rules/ip.ts";
+import { familyOf, formatAddress, unmapIPv4 } from "../../api/rules/ip.ts";
 import type { StoredSettings } from "../../network/guard/guard.ts";
 import { isWithin } from "../../network/model/model.ts";
-import { isLoopback, type Socket } from "../../network/model/ports.ts";
+import { isLoopback, onAddress, type Socket } from "../../network/model/ports.ts";
 import { SystemError } from "../../platform/ffi.ts";
 import { type ListeningSocket, listeningSockets } from "../../platform/linux/listening-sockets.ts";
 import { ifReadable } from "../../platform/process-table.ts";
@@ -56,6 +56,7 @@ export function machineSockets(ports: ReadonlySet<number>, settings: StoredSetti
     // Whatever listens on an address of the cluster alone is there for the cluster.
     const isOwn = before.get(inode) ?? (isWithin(settings.inside, ip) || holds(inode));
     known.set(inode, isOwn);
-    return { ip, port, isOwn };
+    const families = ip === "::" ? (["IPv4", "IPv6"] as const) : [familyOf(ip)];
+    return { protocol: "tcp", port, ...onAddress(ip), families, isOwn };
   });
 }

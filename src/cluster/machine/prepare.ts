@@ -1,7 +1,7 @@
 // Prepares a machine for the pods of a node, whether `up` or `join` starts it.
 
 import { mkdirSync } from "node:fs";
-import { formatInputMatch, MARKED, sentTo } from "../../network/firewall/chains.ts";
+import { dropsInput } from "../../network/firewall/chains.ts";
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { Guard } from "../../network/guard/guard.ts";
 import { openingsOf } from "../../network/model/openings.ts";
@@ -50,11 +50,6 @@ export async function firewallReconciler(
 ): Promise<FirewallReconciler> {
   const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
   const { Firewall } = await import("../../network/firewall/firewall.ts");
-  const peers = () => {
-    const { links, unmarked } = openingsOf(guard?.models ?? []);
-    const whereOwned = [...unmarked.trusted, ...unmarked.inputs.map(formatInputMatch)];
-    return { peers: guard ? [MARKED, ...links.map(sentTo)] : [], whereOwned };
-  };
   let hasOldRules = guard?.settings?.isUpgraded;
   const ensure = async (): Promise<void> => {
     await guard?.ensure();
@@ -63,11 +58,9 @@ export async function firewallReconciler(
     hasOldRules = false;
     await ensureOtherTables?.();
   };
-  const tag = machineFirewallTag(cluster.id);
-  const firewall = new Firewall(tag);
-  return new FirewallReconciler(tag, peers, {
-    firewall,
-    onSynced: () => guard?.recordFirewall(firewall.droppingInput),
+  const firewall = new Firewall(machineFirewallTag(cluster.id));
+  return new FirewallReconciler(firewall, () => openingsOf(guard?.models ?? []), {
+    onSynced: () => guard?.recordFirewall(firewall.lastChains.find(dropsInput)?.title),
     // If the user has turned forwarding off, the guard must know before it is on again.
     async repair() {
       if (guard?.isStale()) await guard.ensure();

@@ -5,6 +5,7 @@ import {
   type InputFilter,
   namedPorts,
   openCommand,
+  toolOf,
 } from "./blocked-ports.ts";
 
 const api = { owner: "the API server", port: 6443 };
@@ -114,4 +115,17 @@ test.each([
 ])("listing %# names the TCP ports of the rules that input leads to", (listing, chain, ranges) => {
   const found = namedPorts(listing, chain).map((range) => range.join("-"));
   expect(found.join(" ")).toBe(ranges);
+});
+
+const ZONES = `\t\tiifname "kb-1" goto filter_IN_trusted
+\t\tiifname "eth0" jump filter_IN_home
+\t\tgoto filter_IN_public`;
+
+test.each<[string, string, string | undefined, FirewallTool]>([
+  ["inet firewalld filter_INPUT", ZONES, undefined, { name: "firewalld", zone: "home" }],
+  ["ip filter INPUT", IPTABLES, "iptables", { name: "ufw" }],
+  ["ip filter INPUT", "-P INPUT DROP", "iptables", { name: "iptables", program: "iptables" }],
+  ["inet filter input", NFT, undefined, { name: "nftables", chain: "inet filter input" }],
+])("the listing of %s shows its tool", (chain, listing, program, tool) => {
+  expect(toolOf(chain, listing, program, "eth0")).toEqual(tool);
 });

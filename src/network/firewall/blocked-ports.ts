@@ -124,6 +124,21 @@ export function findBlockedPorts({
   return [...new Map(findings.map((finding) => [finding.remedy, finding])).values()];
 }
 
+/** @param program the iptables that has printed the listing, if nft has not */
+export function toolOf(
+  chain: string,
+  listing: string,
+  program?: string,
+  uplink = "",
+): FirewallTool {
+  if (chain.startsWith("inet firewalld ")) {
+    const zones = listing.matchAll(/iifname "(.+)" \w+ filter_IN_(\S+)$/gm);
+    return { name: "firewalld", zone: zones.find(([, link]) => link === uplink)?.[2] };
+  }
+  if (/\bufw6?-user-input\b/.test(listing)) return { name: "ufw" };
+  return program ? { name: "iptables", program } : { name: "nftables", chain };
+}
+
 /**
  * The ranges of TCP destination ports in the rules that a chain leads to.
  * @param listing the output of `nft list table`, or of `iptables -S`

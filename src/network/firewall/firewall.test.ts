@@ -1,12 +1,11 @@
 import { describe, expect, test } from "bun:test";
+import { cidrOpenings, linkOpenings, type Opening, portOpenings } from "../model/openings.ts";
 import {
   closesEarly,
+  commentOf,
   dropsByDefault,
   type FirewallChain,
-  MARKED,
   planChange,
-  planChangeWithPruning,
-  sentTo,
 } from "./chains.ts";
 import { iptablesCommands, parseChains } from "./legacy.ts";
 import {
@@ -15,17 +14,18 @@ import {
   firewallTables,
   hidesAddressTypes,
   type Listing,
-  withAddressTypes,
 } from "./nftables.ts";
 
 const TAG = "kubun-proxy-0badcafe";
-const links = ["kb-0badcafe"];
-const OWN = `-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`;
+const links = linkOpenings("kb-0badcafe");
+const comments = links.map((opening) => commentOf(TAG, opening));
+const OWN = `-A INPUT -i kb-0badcafe -m comment --comment "${comments[0]}" -j ACCEPT`;
+const plan = (chain: FirewallChain) => planChange(chain, links, TAG);
 
 /** Returns the planned insertion for each chain of `iptables -S` output: "CHAIN in LINK at N". */
 const changes = (printed: string) =>
-  parseChains(printed, TAG).flatMap((c) =>
-    iptablesCommands(c.name, planChange(c, links) ?? { remove: [], add: [] }, TAG).map((call) =>
+  parseChains(printed).flatMap((c) =>
+    iptablesCommands(c.name, plan(c) ?? { remove: [], add: [] }, TAG).map((call) =>
       call.slice(0, 4).join(" "),
     ),
   );
@@ -113,14 +113,10 @@ describe("accept rules for a cluster are inserted", () => {
       `-P INPUT DROP\n-A INPUT ${rule}`,
       ["-A INPUT -i kb-0badcafe"],
     ]),
-    [
-      "no second time",
-      `-P INPUT DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`,
-      [],
-    ],
+    ["no second time", `-P INPUT DROP\n${OWN}`, []],
     [
       "again, if they have ended up behind a blocking rule",
-      `-P INPUT DROP\n-A INPUT -j DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`,
+      `-P INPUT DROP\n-A INPUT -j DROP\n${OWN}`,
       ["-D INPUT -i kb-0badcafe", "-I INPUT 1 -i"],
     ],
     [
@@ -196,7 +192,7 @@ const listing: Listing = {
         policy: "accept",
       },
     },
-    { rule: { chain: "FORWARD", handle: 4, expr: [{ match: {} }, { drop: null }] } },
+    { rule: { chain: "FORWARD", handle: 4, expr: [{ limit: { inv: true } }, { drop: null }] } },
     {
       rule: { chain: "FORWARD", handle: 7, expr: [{ counter: {} }, { jump: { target: "late" } }] },
     },
@@ -211,37 +207,35 @@ const listing: Listing = {
 };
 
 test("nftables filter tables are inspected, except those of clusters", () => {
-  expect(firewallTables(listing)).toEqual([
-    { family: "ip", table: "filter" },
-    { family: "ip6", table: "filter" },
-  ]);
+  expect(firewallTables(listing)).toEqual(["ip filter", "ip6 filter"]);
 });
 
 test("rules of nftables go before the first that refuses all, and are found again", () => {
-  const id = { family: "ip", table: "filter" };
-  const forward = (l: Listing): FirewallChain =>
-    chainsOf(l, TAG).find((c) => c.name === "FORWARD")!;
-  expect(commandsOf(id, "FORWARD", planChange(forward(listing), links)!, TAG)).toEqual([
-    'insert rule ip filter FORWARD handle 7 iifname "kb-0badcafe" counter accept comment "kubun-proxy-0badcafe"',
-    'insert rule ip filter FORWARD handle 7 oifname "kb-0badcafe" counter accept comment "kubun-proxy-0badcafe"',
+  const forward = (l: Listing): FirewallChain => chainsOf(l).find((c) => c.name === "FORWARD")!;
+  expect(commandsOf("ip filter FORWARD", plan(forward(listing))!, TAG)).toEqual([
+    `insert rule ip filter FORWARD handle 7 iifname "kb-0badcafe" counter accept comment "${comments[1]}"`,
+    `insert rule ip filter FORWARD handle 7 oifname "kb-0badcafe" counter accept comment "${comments[2]}"`,
   ]);
   const own = ["iifname", "oifname"].map((key, i) => ({
     rule: {
       chain: "FORWARD",
       handle: 20 + i,
-      comment: TAG,
-      expr: [{ match: { left: { meta: { key } }, right: "kb-0badcafe" } }, { accept: null }],
+      comment: comments[i + 1],
+      expr: [
+        { match: { op: "==", left: { meta: { key } }, right: "kb-0badcafe" } },
+        { accept: null },
+      ],
     },
   }));
   const withOwnAt = (i: number) => forward({ nftables: listing.nftables.toSpliced(i, 0, ...own) });
   const denial = listing.nftables.findIndex(({ rule }) => rule?.handle === 4);
-  expect(planChange(withOwnAt(denial + 1), links)).toBeUndefined();
-  expect(planChange(withOwnAt(denial), links)).toMatchObject({
+  expect(plan(withOwnAt(denial + 1))).toBeUndefined();
+  expect(plan(withOwnAt(denial))).toMatchObject({
     remove: [{ position: 20 }, { position: 21 }],
     before: { position: 7 },
   });
-  const behind = planChange(forward({ nftables: [...listing.nftables, ...own] }), links)!;
-  expect(commandsOf(id, "FORWARD", behind, TAG).slice(2)).toEqual([
+  const behind = plan(forward({ nftables: [...listing.nftables, ...own] }))!;
+  expect(commandsOf("ip filter FORWARD", behind, TAG).slice(2)).toEqual([
     "delete rule ip filter FORWARD handle 20",
     "delete rule ip filter FORWARD handle 21",
   ]);
@@ -255,7 +249,7 @@ test.each([
   ["-p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP\n-A INPUT -j DROP", true],
   ["-j REJECT\n-A INPUT -p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
 ])("a closing rule that a denial follows is reported: %j", (rules, isReported) => {
-  expect(closesEarly(parseChains(`-P INPUT DROP\n-A INPUT ${rules}`, TAG)[0]!)).toBe(isReported);
+  expect(closesEarly(parseChains(`-P INPUT DROP\n-A INPUT ${rules}`)[0]!)).toBe(isReported);
 });
 
 test.each([
@@ -265,11 +259,11 @@ test.each([
   ["-P INPUT ACCEPT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
   ["-P INPUT ACCEPT\n-A INPUT -p udp -j REJECT\n-A INPUT -s 10.0.0.5/32 -j DROP", false],
 ])("the chain %j drops by default: %p", (printed, drops) => {
-  expect(dropsByDefault(parseChains(printed, TAG)[0]!)).toBe(drops);
+  expect(dropsByDefault(parseChains(printed)[0]!)).toBe(drops);
 });
 
 const match = (left: object, right: unknown, op = "==") => ({ match: { op, left, right } });
-const [reject, drop, limit] = [{ reject: {} }, { drop: null }, { limit: { rate: 5 } }];
+const [reject, drop, limit] = [{ reject: {} }, { drop: null }, { limit: {} }];
 const tcp = match({ meta: { key: "l4proto" } }, "tcp");
 const input = {
   family: "inet",
@@ -283,7 +277,7 @@ const input = {
 /** An input chain of nftables that drops by default. Its handles start at 1. */
 function inputChain(...expressions: Record<string, unknown>[][]): FirewallChain {
   const rules = expressions.map((expr, i) => ({ rule: { chain: "i", handle: i + 1, expr } }));
-  return chainsOf({ nftables: [{ chain: input }, ...rules] }, TAG)[0]!;
+  return chainsOf({ nftables: [{ chain: input }, ...rules] })[0]!;
 }
 
 test.each<[string, Record<string, unknown>[], boolean]>([
@@ -297,7 +291,7 @@ test.each<[string, Record<string, unknown>[], boolean]>([
   ["a drop of invalid packets", [match({ ct: { key: "state" } }, "invalid", "in"), drop], false],
   ["a drop of all but new ones", [match({ ct: { key: "state" } }, "new", "!="), drop], false],
   ["a drop of broadcasts", [match({ meta: { key: "pkttype" } }, "broadcast"), drop], false],
-  ["a drop of floods", [{ limit: { rate: 5, inv: true } }, drop], false],
+  ["a drop of floods", [{ limit: { inv: true } }, drop], false],
   ["a drop of TCP", [tcp, drop], false],
   ["a reject of a port", [match({ payload: { field: "dport" } }, 22), reject], false],
   ["a rate-limited log", [limit, { log: {} }], false],
@@ -311,7 +305,7 @@ test.each<[string, Record<string, unknown>[], boolean]>([
   ["a target that nft does not name", [{ xt: null }], true],
   ["iptables' log", [{ xt: { name: "LOG" } }], false],
 ])("in nftables, only a closing rule comes after the accept rules: %s", (_, expr, isBefore) => {
-  const change = planChange(inputChain(expr, [{ counter: {} }]), links)!;
+  const change = plan(inputChain(expr, [{ counter: {} }]))!;
   expect(change.before?.position).toBe(isBefore ? 1 : undefined);
 });
 
@@ -325,23 +319,38 @@ test.each<[string, Record<string, unknown>[], boolean]>([
   (_, expr, is) => {
     const chain = inputChain([limit, reject], expr);
     expect(closesEarly(chain)).toBe(is);
-    expect(planChange(chain, links)!.before?.position).toBe(is ? undefined : 1);
+    expect(plan(chain)!.before?.position).toBe(is ? undefined : 1);
   },
 );
 
-test("nftables accepts the marked packets and each source's port, and finds those rules again", () => {
-  const peers = [MARKED, "from 192.0.2.1 to 10.244.0.1 udp 8472", sentTo("kb-1")];
-  const change = planChange(inputChain(), peers)!;
-  const commands = commandsOf({ family: "inet", table: "f" }, "i", change, "tag");
-  expect(commands).toEqual([
-    'add rule inet f i meta mark & 4026531920 == 2684354640 counter accept comment "tag marked 0xa0000050"',
-    `add rule inet f i ip saddr 192.0.2.1 ip daddr 10.244.0.1 udp dport 8472 counter accept comment "tag ${peers[1]}"`,
+const openings: Opening[] = [
+  { hook: "input", mark: [16, 255] },
+  ...portOpenings(["192.0.2.1"], [{ ip: "10.244.0.1", protocol: "udp", port: 8472 }]),
+  ...linkOpenings("c0a1b*"),
+  ...["10.5.0.0/16", "fd00:5::/48"].flatMap(cidrOpenings),
+];
+
+test("nftables gets a rule for each opening of the chain's hook, and finds those rules again", () => {
+  const commands = commandsOf("inet f i", planChange(inputChain(), openings, "tag")!, "tag");
+  expect(commands.map((command) => command.split(" counter accept comment")[0])).toEqual([
+    "add rule inet f i meta mark & 255 == 16",
+    "add rule inet f i ip saddr 192.0.2.1 ip daddr 10.244.0.1 udp dport 8472",
+    'add rule inet f i iifname "c0a1b*"',
   ]);
   const rules = commands.map((command, handle) => ({
-    rule: { chain: "i", handle, comment: command.split('"')[1], expr: [{ accept: null }] },
+    rule: { chain: "i", handle, comment: command.split('"').at(-2), expr: [{ accept: null }] },
   }));
-  const [listed] = chainsOf({ nftables: [{ chain: input }, ...rules] }, "tag");
-  expect(planChangeWithPruning(listed!, peers)).toBeUndefined();
+  const [listed] = chainsOf({ nftables: [{ chain: input }, ...rules] });
+  expect(planChange(listed!, openings, "tag")).toBeUndefined();
+});
+
+test("a CIDR is let through where packets are forwarded, in the tables of its family", () => {
+  const [chain] = chainsOf({ nftables: [{ chain: { ...input, family: "ip6", hook: "forward" } }] });
+  const commands = commandsOf(chain!.title, planChange(chain!, openings.slice(-4), "tag")!, "tag");
+  expect(commands.map((command) => command.split(" counter")[0])).toEqual([
+    "add rule ip6 f i ip6 saddr fd00:5::/48",
+    "add rule ip6 f i ip6 daddr fd00:5::/48",
+  ]);
 });
 
 test("the type of an address, which nftables' JSON leaves out, is taken from its text", () => {
@@ -370,123 +379,41 @@ test("the type of an address, which nftables' JSON leaves out, is taken from its
     ],
   };
   expect(hidesAddressTypes(listed)).toBe(true);
-  const stops = (of: string) =>
-    chainsOf(
-      withAddressTypes(
-        listed,
-        `\t\tfib daddr type ${of} counter packets 0 bytes 0 return # handle 8\n`,
-      ),
-      TAG,
-    )[0]!.rules[0]!.blocksAll;
-  expect(stops("local")).toBe(false);
-  expect(stops("multicast")).toBe(true);
+  const insertsBefore = (of: string) =>
+    plan(chainsOf(listed, `\t\tfib daddr type ${of} counter return # handle 8\n`)[0]!)!.before;
+  expect(insertsBefore("local")).toBeUndefined();
+  expect(insertsBefore("multicast")).toMatchObject({ position: 5 });
 });
 
-test("networks are let through where packets are forwarded, in the tables of their family", () => {
-  const network = "10.5.0.0/16";
-  const peers = [network, "fd00:5::/48"];
-  const drops = (
-    hook: FirewallChain["hook"],
-    family: "IPv4" | "IPv6",
-    rules: FirewallChain["rules"] = [],
-  ): FirewallChain => ({
-    name: hook.toUpperCase(),
-    hook,
-    families: [family],
-    hasDropPolicy: true,
-    rules,
-  });
-  expect(planChange(drops("input", "IPv4"), peers)).toBeUndefined();
-  const legacy = iptablesCommands(
-    "FORWARD",
-    planChange(drops("forward", "IPv4"), peers)!,
-    "flannel",
-  );
-  expect(legacy.map((call) => call.slice(0, 4).join(" "))).toEqual([
-    `-A FORWARD -s ${network}`,
-    `-A FORWARD -d ${network}`,
-  ]);
-  const printed = `-P FORWARD DROP\n${legacy.map((call) => call.join(" ")).join("\n")}`;
-  expect(planChange(parseChains(printed, "flannel")[0]!, peers)).toBeUndefined();
-
-  const id = { family: "ip6", table: "filter" };
-  expect(
-    commandsOf(id, "FORWARD", planChange(drops("forward", "IPv6"), peers)!, "flannel"),
-  ).toEqual([
-    'add rule ip6 filter FORWARD ip6 saddr fd00:5::/48 counter accept comment "flannel"',
-    'add rule ip6 filter FORWARD ip6 daddr fd00:5::/48 counter accept comment "flannel"',
-  ]);
-  const listed = ["saddr", "daddr"].map((field, i) => ({
-    rule: {
-      chain: "FORWARD",
-      handle: 30 + i,
-      comment: "flannel",
-      expr: [
-        {
-          match: {
-            op: "==",
-            left: { payload: { protocol: "ip6", field } },
-            right: { prefix: { addr: "fd00:5::", len: 48 } },
-          },
-        },
-        { accept: null },
-      ],
-    },
-  }));
-  const chain = {
-    family: "ip6",
-    table: "filter",
-    name: "FORWARD",
-    type: "filter",
-    hook: "forward",
-    policy: "drop",
-  };
-  expect(
-    planChange(chainsOf({ nftables: [{ chain }, ...listed] }, "flannel")[0]!, peers),
-  ).toBeUndefined();
-});
-
-test("an interface prefix needs only one rule", () => {
-  const drops: FirewallChain = {
-    name: "FORWARD",
-    hook: "forward",
-    families: ["IPv4"],
-    hasDropPolicy: true,
-    rules: [],
-  };
-  const calls = iptablesCommands("FORWARD", planChange(drops, ["c0a1b*"])!, "tag");
-  expect(calls.map((call) => call.slice(0, 4).join(" "))).toEqual([
-    "-A FORWARD -i c0a1b+",
-    "-A FORWARD -o c0a1b+",
-  ]);
-  const printed = `-P FORWARD DROP\n${calls.map((call) => call.join(" ")).join("\n")}`;
-  expect(planChange(parseChains(printed, "tag")[0]!, ["c0a1b*"])).toBeUndefined();
-});
-
-test("iptables lets in the current peers, and loses the rules of the others", () => {
-  const peers = [MARKED, sentTo("kb-1"), "from 192.0.2.1 udp 8472"];
+test("iptables lets in the current openings, and loses the tag's other rules", () => {
   const calls = (rules: string) =>
-    parseChains(`-P INPUT DROP\n-P FORWARD DROP\n-P OUTPUT DROP\n${rules}`, "tag").flatMap(
-      (chain) =>
-        iptablesCommands(
-          chain.name,
-          planChangeWithPruning(chain, peers) ?? { remove: [], add: [] },
-          "tag",
-        ),
+    parseChains(`-P INPUT DROP\n-P FORWARD DROP\n-P OUTPUT DROP\n${rules}`).flatMap((chain) =>
+      iptablesCommands(
+        chain.name,
+        planChange(chain, openings, "tag") ?? { remove: [], add: [] },
+        "tag",
+      ),
     );
   const added = calls("");
   expect(added.map((call) => call.join(" ").split(" -m comment")[0])).toEqual([
-    "-A INPUT -m mark --mark 2684354640/4026531920",
-    "-A INPUT -s 192.0.2.1 -p udp --dport 8472",
-    "-A FORWARD -m mark --mark 2684354640/4026531920",
-    "-A OUTPUT -o kb-1",
+    "-A INPUT -m mark --mark 16/255",
+    "-A INPUT -s 192.0.2.1 -d 10.244.0.1 -p udp --dport 8472",
+    "-A INPUT -i c0a1b+",
+    "-A FORWARD -i c0a1b+",
+    "-A FORWARD -o c0a1b+",
+    "-A FORWARD -s 10.5.0.0/16",
+    "-A FORWARD -d 10.5.0.0/16",
+    "-A OUTPUT -o c0a1b+",
   ]);
   const listed = added
     .map((call) => call.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" "))
     .join("\n");
   expect(calls(listed)).toEqual([]);
-  const stale = '-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7" -j ACCEPT';
-  expect(calls(`${listed}\n${stale}`).map((call) => call.slice(0, 4).join(" "))).toEqual([
-    "-D INPUT -s 192.0.2.7/32",
+  const others = ["tag", '"tag marked"', "tag2"].map(
+    (comment) => `-A INPUT -m comment --comment ${comment} -j ACCEPT`,
+  );
+  expect(calls([listed, ...others].join("\n")).map((call) => `${call[0]} ${call[5]}`)).toEqual([
+    "-D tag",
+    "-D tag marked",
   ]);
 });

@@ -1,129 +1,80 @@
 // Parses and edits the chains of legacy iptables, which filters independently of nftables.
 import type { Family } from "../../api/rules/ip.ts";
-import { ACCEPTED_MARK, ACCEPTED_MASK } from "../model/rules.ts";
+import { HOOKS, type Opening } from "../model/openings.ts";
 import {
-  blocksAll,
   type Change,
+  type Condition,
   commentOf,
   type FirewallChain,
-  type Hook,
-  hooks,
-  isCidr,
-  MARKED,
-  type Match,
-  matchTextFromComment,
-  parseInputMatch,
-  type Verdict,
+  type FirewallRule,
 } from "./chains.ts";
 
-interface Line {
-  chain: string;
-  words: string[];
+export const legacyPrograms: Record<Family, string> = { IPv4: "iptables", IPv6: "ip6tables" };
+
+/** Each is removed from the rule's text before the next is tried. */
+const conditionPatterns: readonly (readonly [Condition, RegExp])[] = [
+  ["local", /-m addrtype --dst-type LOCAL(?!,)/g],
+  [
+    "general",
+    /-m limit --limit \S+|-m pkttype --pkt-type unicast|-m (conntrack --ctstate|state --state) \S*NEW\S*/g,
+  ],
+  ["protocol", /-p (tcp|udp)( -m \1(?= -j))?/g],
+  ["narrow", /(^| )(!|-[sdiopf]|-m (?!comment )\S+)(?= |$)/g],
+];
+
+const verdicts = new Map<string | undefined, FirewallRule["verdict"]>([
+  ["ACCEPT", "accept"],
+  ["RETURN", "return"],
+  ["DROP", "drop"],
+  ["REJECT", "reject"],
+  ["LOG", undefined],
+  ["NFLOG", undefined],
+  [undefined, undefined],
+]);
+
+function parseRule(words: readonly string[], index: number): FirewallRule {
+  const argumentOf = (...options: string[]): string | undefined =>
+    words.find((_, i) => options.includes(words[i - 1] ?? ""));
+  let text = words.filter((_, i) => words[i - 1] !== "--comment").join(" ");
+  const conditions = conditionPatterns.flatMap(([condition, pattern]) => {
+    const before = text;
+    text = text.replace(pattern, "");
+    return text === before ? [] : condition;
+  });
+  const target = argumentOf("-j", "-g");
+  const verdict = verdicts.has(target) ? verdicts.get(target) : { chain: target! };
+  return { position: index + 1, conditions, verdict, comment: argumentOf("--comment"), words };
 }
 
-const CONDITION =
-  /^(!|-[sdiopf]|--(source|destination|in-interface|out-interface|protocol|fragment))$/;
-
-/** Whether the rule matches only some packets. */
-function hasCondition(words: readonly string[], hook: Hook): boolean {
-  // Every packet in the input hook has a local destination, so `--dst-type LOCAL` always matches
-  // and is ignored.
-  const localMatchIndex = words.findIndex(
-    (_, i) => words.slice(i, i + 4).join(" ") === "-m addrtype --dst-type LOCAL",
-  );
-  const args =
-    hook === "input" && localMatchIndex >= 0 ? words.toSpliced(localMatchIndex, 4) : words;
-  return args.some(
-    (word, i) => CONDITION.test(word) || (word === "-m" && args[i + 1] !== "comment"),
-  );
-}
-
-const optionValue = (words: readonly string[], ...options: string[]): string | undefined => {
-  const i = words.findIndex((w) => options.includes(w));
-  return i < 0 ? undefined : words[i + 1];
-};
-
-/** The conditions that hold for new connections from anywhere. */
-const GENERAL =
-  /-m limit --limit \S+( --limit-burst \d+)?|-m pkttype --pkt-type unicast|-m (conntrack --ctstate|state --state) \S*NEW\S*/g;
-
-function blocksRest(words: readonly string[], hook: Hook): boolean {
-  const target = optionValue(words, "-j");
-  const text = words.join(" ").replace(GENERAL, "");
-  // Each protocol has its own way to refuse, whereas a drop of one protocol is a denial.
-  const rest = target === "REJECT" ? text.replace(/-p (tcp|udp)( -m \1(?= -j))?/, "") : text;
-  return (target === "REJECT" || target === "DROP") && !hasCondition(rest.split(" "), hook);
-}
-
-/** The chains of a family's filter table. `tag` is the comment of our rules. */
-export function parseChains(
-  printed: string,
-  tag: string,
-  family: Family = "IPv4",
-): FirewallChain[] {
+/** @param printed the output of `iptables -S` */
+export function parseChains(printed: string, family: Family = "IPv4"): FirewallChain[] {
   const lines = printed
     .split("\n")
     .map((line) =>
       (line.match(/"(?:\\.|[^"])*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1")),
     );
-  const rules: Line[] = lines
-    .filter(([verb]) => verb === "-A")
-    .map(([, chain = "", ...words]) => ({ chain, words }));
-  const verdictOf = ({ words }: Line, hook: Hook): Verdict | undefined => {
-    const target = optionValue(words, "-j", "-g");
-    if (target === undefined || hasCondition(words, hook)) return undefined;
-    if (target === "DROP" || target === "REJECT") return "block";
-    return target === "RETURN" || target === "ACCEPT" ? "pass" : { chain: target };
-  };
-  const ownMatchOf = ({ words }: Line): { kubunMatch?: string } => {
-    const [comment, from] = [optionValue(words, "--comment"), optionValue(words, "-i", "-s")];
-    const text =
-      comment === tag
-        ? (from ? `in ${from}` : `out ${optionValue(words, "-o", "-d")}`).replace(/\+$/, "*")
-        : matchTextFromComment(comment, tag);
-    return text === undefined ? {} : { kubunMatch: text };
-  };
+  const table = new Map<string, FirewallRule[]>();
+  for (const [, name = "", ...words] of lines.filter(([verb]) => verb === "-A")) {
+    const rules = table.getOrInsert(name, []);
+    rules.push(parseRule(words, rules.length));
+  }
   return lines.flatMap(([verb, name = "", policy]) => {
-    const hook = name.toLowerCase() as Hook;
-    if (verb !== "-P" || !hooks.includes(hook)) return [];
-    const verdicts = (chain: string) =>
-      rules.filter((r) => r.chain === chain).map((r) => verdictOf(r, hook));
-    const chainRules = rules.filter((r) => r.chain === name);
-    return [
-      {
-        families: [family],
-        name,
-        hook,
-        hasDropPolicy: policy === "DROP",
-        rules: chainRules.map((r, i) => ({
-          position: i + 1,
-          blocksAll: blocksAll(verdictOf(r, hook), verdicts, [name]),
-          accepts: optionValue(r.words, "-j") === "ACCEPT",
-          blocksRest: blocksRest(r.words, hook),
-          isInert: [undefined, "LOG", "NFLOG"].includes(optionValue(r.words, "-j", "-g")),
-          words: r.words,
-          ...ownMatchOf(r),
-        })),
-      },
-    ];
+    const hook = HOOKS.find((each) => each === name.toLowerCase());
+    if (verb !== "-P" || !hook) return [];
+    const title = `${legacyPrograms[family]} ${name}`;
+    return { name, title, families: [family], hook, hasDropPolicy: policy === "DROP", table };
   });
 }
 
-function options({ direction, peer }: Match): string[] {
-  if (peer === MARKED) return ["-m", "mark", "--mark", `${ACCEPTED_MARK}/${ACCEPTED_MASK}`];
-  const from = parseInputMatch(peer);
-  if (from) {
-    const { source, destination, protocol, port } = from;
-    return [
-      "-s",
-      source,
-      ...(destination ? ["-d", destination] : []),
-      ...(protocol ? ["-p", protocol, "--dport", String(port)] : []),
-    ];
-  }
-  return isCidr(peer)
-    ? [direction === "in" ? "-s" : "-d", peer]
-    : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
+function options({ mark, link, outLink, source, destination, protocol, port }: Opening): string[] {
+  return [
+    mark && ["-m", "mark", "--mark", mark.join("/")],
+    link && ["-i", link.replace(/\*$/, "+")],
+    outLink && ["-o", outLink.replace(/\*$/, "+")],
+    source && ["-s", source],
+    destination && ["-d", destination],
+    protocol && ["-p", protocol, "--dport", String(port)],
+  ].flatMap((words) => words || []);
 }
 
 /**
@@ -135,16 +86,11 @@ export function iptablesCommands(chain: string, change: Change, tag: string): st
   const { before, remove } = change;
   const at = before && before.position - remove.filter((r) => r.position < before.position).length;
   return [
-    ...remove.map((r) => ["-D", chain, ...r.words!]),
-    ...change.add.map((m, i) => [
+    ...remove.map((rule) => ["-D", chain, ...rule.words!]),
+    ...change.add.map((opening, i) => [
       ...(at === undefined ? ["-A", chain] : ["-I", chain, String(at + i)]),
-      ...options(m),
-      "-m",
-      "comment",
-      "--comment",
-      commentOf(tag, m),
-      "-j",
-      "ACCEPT",
+      ...options(opening),
+      ...["-m", "comment", "--comment", commentOf(tag, opening), "-j", "ACCEPT"],
     ]),
   ];
 }

@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
+import { linkOpenings } from "../model/openings.ts";
+import { parseChains } from "./legacy.ts";
 import { FirewallReconciler } from "./reconciler.ts";
 
 test("the firewall is synced again if it changed, if the last sync failed, or if changes cannot be detected", async () => {
@@ -13,10 +15,11 @@ test("the firewall is synced again if it changed, if the last sync failed, or if
     if (failure) throw new Error(failure);
     return [];
   };
-  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", () => ({ peers: [] }), {
-    clock,
-    firewall: { generation: () => generation, allowOnly },
-  });
+  const reconciler = new FirewallReconciler(
+    { generation: () => generation, allowOnly, lastChains: [] },
+    () => ({ openings: [] }),
+    { clock },
+  );
   /** Counts the syncs in half a minute. */
   const advanceClock = async () => {
     const before = syncs;
@@ -47,11 +50,11 @@ test("the machine's network is repaired even if the firewall is unchanged", asyn
   const clock = new SimulatedClock();
   let repairs = 0;
   const repair = () => [`${++repairs}`];
-  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", () => ({ peers: [] }), {
-    repair,
-    clock,
-    firewall: { generation: () => 7, allowOnly: async () => [] },
-  });
+  const reconciler = new FirewallReconciler(
+    { generation: () => 7, allowOnly: async () => [], lastChains: [] },
+    () => ({ openings: [] }),
+    { repair, clock },
+  );
   await reconciler.start();
   clock.advance(10_000);
   expect(repairs).toBe(1);
@@ -60,24 +63,24 @@ test("the machine's network is repaired even if the firewall is unchanged", asyn
 
 test("the accept rules follow the cluster's tables, and a chain that closes early is a finding", async () => {
   const steps: unknown[] = [];
-  const peers = { peers: ["marked"], whereOwned: ["kb-1"] };
-  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", () => peers, {
+  const wanted = { openings: linkOpenings("kb-1"), whereOwned: linkOpenings("kb-2") };
+  const firewall = {
+    generation: () => 7,
+    lastChains: parseChains("-P INPUT DROP\n-A INPUT -p udp -j REJECT\n-A INPUT -i eth0 -j DROP"),
+    async allowOnly(...args: unknown[]) {
+      steps.push(args);
+      return [];
+    },
+  };
+  const reconciler = new FirewallReconciler(firewall, () => wanted, {
     clock: new SimulatedClock(),
     tables: { ensure: async () => steps.push("tables") },
     onSynced: () => void steps.push("synced"),
-    firewall: {
-      generation: () => 7,
-      closedEarly: ["ip filter INPUT"],
-      async allowOnly(...args) {
-        steps.push(args);
-        return [];
-      },
-    },
   });
   await reconciler.start();
   await reconciler.stop();
-  expect(steps).toEqual(["tables", [["marked"], ["kb-1"]], "synced"]);
+  expect(steps).toEqual(["tables", [wanted.openings, wanted.whereOwned], "synced"]);
   expect(reconciler.findings).toEqual([
-    { code: "FirewallConflict", detail: expect.stringContaining("ip filter INPUT") },
+    { code: "FirewallConflict", detail: expect.stringContaining("iptables INPUT") },
   ]);
 });

@@ -6,8 +6,10 @@ import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { LinkConfig } from "../kernel/links.ts";
+import type { Openings } from "../model/openings.ts";
 import { enforceLinkConfig } from "../watcher.ts";
-import { BlockedTrafficError, Firewall } from "./firewall.ts";
+import { closesEarly } from "./chains.ts";
+import { BlockedTrafficError, type Firewall } from "./firewall.ts";
 
 const log = logger("firewall");
 /**
@@ -20,10 +22,7 @@ const CHECK_PERIOD = 2000;
  */
 const SYNC_PERIOD = 10_000;
 
-/** The arguments of `Firewall.allowOnly`. */
-type Peers = () => { peers: readonly string[]; whereOwned?: readonly string[] };
-
-type SyncedFirewall = Pick<Firewall, "generation" | "allowOnly"> & { closedEarly?: string[] };
+type SyncedFirewall = Pick<Firewall, "generation" | "allowOnly" | "lastChains">;
 
 export interface FirewallReconcilerOptions {
   /**
@@ -38,7 +37,6 @@ export interface FirewallReconcilerOptions {
   /** Called after each successful sync. */
   onSynced?(): void;
   clock?: Clock;
-  firewall?: SyncedFirewall;
 }
 
 export class FirewallReconciler implements Component {
@@ -49,27 +47,25 @@ export class FirewallReconciler implements Component {
     recovery: "The host firewall accepts cluster traffic again",
   });
   readonly #firewall: SyncedFirewall;
-  readonly #peers: Peers;
-  readonly #repair: () => string[] | Promise<string[]>;
-  readonly #tables: FirewallReconcilerOptions["tables"];
-  readonly #onSynced: FirewallReconcilerOptions["onSynced"];
+  readonly #openings: () => Openings;
+  readonly #options: FirewallReconcilerOptions;
   readonly #clock: Clock;
   #timer: Timer | undefined;
   #syncing: Promise<void> | undefined;
   #stopped = false;
-  readonly #linkConfig: LinkConfig | undefined;
   #unwatch: (() => Promise<void>) | undefined;
   #lastError: Error | undefined;
   #lastSync: { generation: number | undefined; time: number } | undefined;
 
-  /** `tag` identifies the rules for cleanup. `peers` is called after the tables are in place. */
-  constructor(tag: string, peers: Peers, options: FirewallReconcilerOptions = {}) {
-    this.#firewall = options.firewall ?? new Firewall(tag);
-    this.#peers = peers;
-    this.#repair = options.repair ?? (() => []);
-    this.#tables = options.tables;
-    this.#onSynced = options.onSynced;
-    this.#linkConfig = options.linkConfig;
+  /** `openings` is called after the tables are in place. */
+  constructor(
+    firewall: SyncedFirewall,
+    openings: () => Openings,
+    options: FirewallReconcilerOptions = {},
+  ) {
+    this.#firewall = firewall;
+    this.#openings = openings;
+    this.#options = options;
     this.#clock = options.clock ?? realClock;
   }
 
@@ -77,7 +73,7 @@ export class FirewallReconciler implements Component {
    * Resolves after the first sync, even if it fails, because many clusters work without the rules.
    */
   async start(): Promise<void> {
-    const linkConfig = this.#linkConfig;
+    const { linkConfig } = this.#options;
     this.#unwatch ??= linkConfig && enforceLinkConfig(() => linkConfig);
     this.#syncing = this.#sync();
     await this.#syncing;
@@ -89,9 +85,9 @@ export class FirewallReconciler implements Component {
   }
 
   get findings(): ComponentFinding[] {
-    return (this.#firewall.closedEarly ?? []).map((chain) => ({
+    return this.#firewall.lastChains.filter(closesEarly).map(({ title }) => ({
       code: "FirewallConflict",
-      detail: `the reject or drop without an address or port in ${chain}, because it is not the last there (move your later drop rules and jumps before it)`,
+      detail: `the reject or drop without an address or port in ${title}, because it is not the last there (move your later drop rules and jumps before it)`,
     }));
   }
 
@@ -111,10 +107,11 @@ export class FirewallReconciler implements Component {
   }
 
   async #sync(): Promise<void> {
+    const { repair, tables, onSynced } = this.#options;
     try {
       // Skip the repair in the first sync (no timer yet), because the cluster has only just set up
       // the network.
-      const undone = this.#timer ? await this.#repair() : [];
+      const undone = this.#timer && repair ? await repair() : [];
       if (undone.length > 0)
         log.info("Restored network settings that another program changed", {
           undone: undone.join(", "),
@@ -126,10 +123,10 @@ export class FirewallReconciler implements Component {
       if (last && generation === last.generation && (isSettled || time - last.time < SYNC_PERIOD))
         return;
       this.#lastSync = { generation, time };
-      await this.#tables?.ensure();
-      const { peers, whereOwned } = this.#peers();
-      const changed = await this.#firewall.allowOnly(peers, whereOwned);
-      this.#onSynced?.();
+      await tables?.ensure();
+      const { openings, whereOwned } = this.#openings();
+      const changed = await this.#firewall.allowOnly(openings, whereOwned);
+      onSynced?.();
       this.#lastError = undefined;
       if (changed.length > 0)
         log.info("Added host firewall rules to accept cluster traffic", {

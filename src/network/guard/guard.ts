@@ -59,6 +59,7 @@ export interface GuardOptions {
   /** That of the cluster's tables. */
   name: string;
   runDir: string;
+  nft?: Nft;
   originalSettings(families: readonly Family[]): OriginalSettings;
   /** What listens on these TCP ports of the machine, except on loopback. */
   sockets(ports: ReadonlySet<number>, settings: StoredSettings): Socket[];
@@ -79,7 +80,8 @@ const scriptOf = (tables: readonly RenderedTable[]): string =>
  * A table is changed in place, which keeps the sets that follow Services. nft refuses that if a chain
  * or set of the same name has another definition, and then one transaction replaces the tables.
  */
-function applyOver(nft: Nft, tables: readonly RenderedTable[]): Promise<void> {
+function applyOver(nft: Nft, wanted: readonly RenderedTable[]): Promise<void> {
+  const tables = wanted.filter((table) => !isInForce(table));
   if (tables.length === 0) return Promise.resolve();
   const script = scriptOf(tables);
   const removals = tables.map(
@@ -167,7 +169,7 @@ export class Guard {
     // Its rules would mark nothing.
     if (previous === "nftables" && backend !== previous) removeFuse();
     // Nothing shows whether another program has removed the policies, so a start sets them again.
-    this.#mustSetFuse ||= this.#applied === undefined;
+    this.#mustSetFuse = true;
     await this.ensure();
     if (previous && previous !== backend) await this.#remove(previous);
   }
@@ -236,7 +238,10 @@ export class Guard {
     const { settings } = this;
     const original = this.#options.originalSettings(settings?.families ?? []);
     const listeners = this.#claims.listeners();
-    const ports = new Set([...(settings?.listeners ?? []), ...listeners].map(({ port }) => port));
+    const components = [...(settings?.listeners ?? []), ...listeners].filter(
+      (l) => l.access !== "relayed",
+    );
+    const ports = new Set(components.map(({ port }) => port));
     return { listeners, original, sockets: settings ? this.#options.sockets(ports, settings) : [] };
   }
 
@@ -251,12 +256,10 @@ export class Guard {
       : [];
     const key = scriptOf(wanted);
     let tables = (hasNftables && this.#applied?.tables) || [];
-    const hasLostRules = tables.some(hasDrifted);
-    this.#mustSetFuse ||= hasLostRules;
     if (!hasNftables)
       for (const model of models)
         await new LegacyGuard(model.family, this.name).ensure(model, TRANSIT_TABLE);
-    else if (hasLostRules || key !== this.#applied?.key)
+    else if (tables.some(hasDrifted) || key !== this.#applied?.key)
       tables = await this.#applyTables(wanted, models);
     // The fuse comes second, because it blocks what the rules have not marked.
     if (settings.hasFuse) await this.#applyFuse(models);
@@ -266,10 +269,8 @@ export class Guard {
 
   /** Returns the tables that the kernel has accepted. */
   async #applyTables(wanted: RenderedTable[], models: readonly Model[]): Promise<RenderedTable[]> {
-    const { name } = this;
-    const nft = new Nft();
-    const missing = (list: RenderedTable[]) => list.filter((table) => !isInForce(table));
-    const tables = await applyOver(nft, missing(wanted)).then(
+    const { name, nft = new Nft() } = this.#options;
+    const tables = await applyOver(nft, wanted).then(
       () => wanted,
       async (err: unknown) => {
         // What keeps the machine closed must not depend on what only newer kernels have.
@@ -278,7 +279,7 @@ export class Guard {
           models.map((model) => ({ ...model, revoked: [] })),
         );
         if (scriptOf(basic) === scriptOf(wanted)) throw err;
-        await applyOver(nft, missing(basic));
+        await applyOver(nft, basic);
         logger("firewall").warn(OLD_KERNEL, { err });
         return basic;
       },

@@ -43,7 +43,7 @@ test("the machine's firewall accepts relayed ports, and what pods and peers need
   const needs = (source: string, link: string): string[] =>
     [
       `${source} ${link} -m conntrack --ctstate RELATED,ESTABLISHED`,
-      `${source} ${link} ${port(443)}`,
+      ...[30443, 443].map((n) => `${source} ${link} ${port(n)}`),
       ...[10249, 5432, 8443].map((n) => `${source} -d 192.0.2.1/32 ${link} ${port(n)}`),
       `${source} ${link} -p icmp`,
     ].map((match) => match.trim().replace(/ +/g, " "));
@@ -52,7 +52,11 @@ test("the machine's firewall accepts relayed ports, and what pods and peers need
     ...all(ACCEPT, ...needs("", "-i c1+"), ...needs("-s 192.0.2.2/32", "")),
     ...all(ACCEPT, port(30443), `-d 192.0.2.1/32 ${port(8443)}`),
     `-d 192.0.2.1/32 ${port(5432)} ${DNAT} ${ACCEPT}`,
-    ...all(ACCEPT, `-d 192.0.2.1/32 ${port(10249)}`, `-d 10.244.0.0/24 ${port(443)}`),
+    ...all(
+      ACCEPT,
+      `-d 192.0.2.1/32 ${port(10249)}`,
+      ...[30443, 443].map((n) => `-d 10.244.0.0/24 ${port(n)}`),
+    ),
   ]);
 });
 

@@ -71,9 +71,15 @@ test("each source and range keeps its role, sorted and without overlaps", () => 
 });
 
 test("an IPv6 model has only IPv6 addresses, each as a /128", () => {
-  expect(modelOf({ families: ["IPv6"], nodeAddresses: [NODE, "fd00::1"] })).toMatchObject({
+  expect(
+    modelOf({
+      families: ["IPv6"],
+      inside: ["10.244.0.0/16", "fd00::/64"],
+      nodeAddresses: [NODE, "fd00::1"],
+    }),
+  ).toMatchObject({
     nodeAddresses: ["fd00::1/128"],
-    inside: [],
+    inside: ["fd00::/64"],
     peers: [],
     closed: [tcp("fd00::1", 10249), tcp("fd00::1", 6443)],
   });

@@ -10,8 +10,8 @@ import {
   isLoopback,
   type Listener,
   normalized,
-  onAddress,
   type Port,
+  type PortClaim,
   type Socket,
 } from "./ports.ts";
 
@@ -103,8 +103,6 @@ export interface Model extends Omit<ClusterLinks, "podCidrs"> {
   ownPorts: Port[];
   /** Where the components listen on one address, or are about to. */
   sockets: Endpoint[];
-  /** Those of them that are in `inside` or `closed`. */
-  closedSockets: Endpoint[];
   /** The endpoints of Services on the machine itself. */
   endpoints: Endpoint[];
   /** Addresses and ports of `inside` or `closed` that anyone may reach all the same. */
@@ -123,20 +121,16 @@ export const isWithin = (cidrs: readonly string[], ip: string): boolean =>
 export const localEndpoints = ({ endpoints, sockets }: Model): Endpoint[] =>
   normalized([...endpoints, ...sockets]);
 
-const includes = (list: readonly Endpoint[], { ip, protocol, port }: Endpoint): boolean =>
-  list.some((each) => each.ip === ip && each.protocol === protocol && each.port === port);
+const keyOf = ({ ip, protocol, port }: Endpoint): string => `${ip} ${protocol} ${port}`;
 
-const isWildcard = ({ ip }: Socket): boolean => !onAddress(ip).address;
+function oneOf(list: readonly Endpoint[]): (endpoint: Endpoint) => boolean {
+  const keys = new Set(list.map(keyOf));
+  return (endpoint) => keys.has(keyOf(endpoint));
+}
 
-/** A socket on :: accepts IPv4 too. */
-const serves = (socket: Socket, { ip, protocol, port }: Endpoint): boolean =>
-  protocol === "tcp" &&
-  socket.port === port &&
-  [ip, "::", familyOf(ip) === "IPv4" && "0.0.0.0"].includes(socket.ip);
-
-/** The listeners' endpoints. Those without an address get `ips`. */
-const on = (ips: readonly string[], listeners: readonly Listener[]): Endpoint[] =>
-  listeners.flatMap(({ address, protocol, port }) =>
+/** The claims' endpoints. Those without an address get `ips`. */
+const on = (ips: readonly string[], claims: readonly PortClaim[]): Endpoint[] =>
+  claims.flatMap(({ address, protocol, port }) =>
     (address ? [address] : ips).map((ip) => ({ ip, protocol, port })),
   );
 
@@ -152,39 +146,25 @@ function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
   const listeners = [...settings.listeners, ...input.listeners].filter(
     ({ address, isRemote }) => !isRemote && !(address && isLoopback(address)),
   );
-  const withAccess = (wanted: Listener["access"]): Listener[] =>
-    listeners.filter(({ access }) => access === wanted);
-  const relayed = settings.isPrivate ? [] : withAccess("relayed");
-  const components = listeners.filter(({ address, yields }) => address || !yields);
-  const own = input.sockets.filter(({ isOwn }) => isOwn).map((s) => ({ ...s, protocol: "tcp" }));
-  // Another program may have a component's port. The machine's firewall decides who reaches it.
-  const isTaken = (endpoint: Endpoint): boolean => {
-    const servers = input.sockets.filter((socket) => serves(socket, endpoint));
-    return servers.length > 0 && !servers.some(({ isOwn }) => isOwn);
-  };
-  const { true: taken = [], false: reserved = [] } = Object.groupBy(
-    on([settings.nodeIp, ...settings.nodeAddresses], components),
-    (endpoint) => String(isTaken(endpoint)),
+  const overlapped = cidrs(roles.uplinkAddresses.filter((ip) => isWithin(inside, ip)).map(asCidr));
+  const isInside = ({ ip }: Endpoint) => isWithin(inside, ip) && !isWithin(overlapped, ip);
+  const byAccess = Object.groupBy(listeners, ({ access }) => access ?? "default");
+  const { closed: unauthenticated = [], published = [], relayed = [] } = byAccess;
+  const nodeIps = [settings.nodeIp, ...settings.nodeAddresses];
+  const { own = [], foreign = [] } = Object.groupBy(
+    input.sockets.filter(({ families }) => families.includes(family)),
+    ({ isOwn }) => (isOwn ? "own" : "foreign"),
   );
+  // Another program may have a component's port. The machine's firewall decides who reaches it.
+  const isOwn = oneOf(on(nodeIps, own));
+  const isTaken = oneOf(on(nodeIps, foreign).filter((each) => !isOwn(each)));
   // The cluster's own Services for metrics name the node's default ports, whoever has them.
-  const untaken = (list: readonly Endpoint[]): Endpoint[] =>
-    endpoints(list.filter((each) => !(includes(taken, each) && isWithin(inside, each.ip))));
-  const sockets = untaken([
-    ...reserved,
-    ...own.filter((s) => !isWildcard(s)).map(({ ip, protocol, port }) => ({ ip, protocol, port })),
-    ...state.closed,
-  ]);
-  const published = on([settings.nodeIp], withAccess("published"));
-  const closed = endpoints([
-    ...on([settings.nodeIp], withAccess("closed")).filter(
-      (endpoint) => !includes([...taken, ...published], endpoint),
-    ),
-    // A Service that names one of them as its external IP must not open it.
-    ...on(settings.nodeAddresses, components).filter(({ ip }) =>
-      settings.nodeAddresses.includes(ip),
-    ),
-    ...state.closed,
-  ]);
+  const untaken = (list: readonly Endpoint[]) => list.filter((e) => !(isTaken(e) && isInside(e)));
+  const components = listeners.filter(({ address, yields }) => address || !yields);
+  const reserved = on(nodeIps, components).filter((each) => !isTaken(each));
+  const isPublished = oneOf(on(nodeIps, published));
+  const isUnauthenticated = oneOf(on(nodeIps, unauthenticated));
+  const exposed = settings.isPrivate ? [] : relayed;
   return {
     family,
     links: [...new Set([...settings.links, ...roles.plugin])],
@@ -194,25 +174,31 @@ function modelOf(family: Family, input: ModelInput, roles: LinkRoles): Model {
     wasForwarding: !original.unforwarded.includes(family),
     wasFilteringBridges: !original.unfiltered.includes(family),
     inside,
-    overlapped: cidrs(roles.uplinkAddresses.filter((ip) => isWithin(inside, ip)).map(asCidr)),
+    overlapped,
     exported: cidrs(state.exported),
     nodeAddresses: cidrs(settings.nodeAddresses.map(asCidr)),
     peers: cidrs(state.allowedSources),
     allowed: cidrs(settings.allowedSources),
     revoked: cidrs(settings.revokedSources ?? []),
-    closed,
+    closed: endpoints([
+      // A Service that names one of them as its external IP must not open it.
+      ...reserved.filter(
+        (each) => isInside(each) || (isUnauthenticated(each) && !isPublished(each)),
+      ),
+      ...untaken(state.closed),
+    ]),
     ownPorts: ports([
-      ...own.filter((s) => isWildcard(s) && (s.ip === "::" || family === "IPv4")),
-      // The kernel has the sockets of tunnels.
-      ...listeners.filter(({ protocol, address }) => protocol !== "tcp" && !address),
+      // The kernel has the sockets of tunnels, which use UDP.
+      ...[...own, ...relayed, ...listeners.filter(({ protocol }) => protocol !== "tcp")].filter(
+        ({ address }) => !address,
+      ),
       ...state.ownPorts,
     ]),
-    sockets,
-    closedSockets: sockets.filter((each) => isWithin(inside, each.ip) || includes(closed, each)),
-    endpoints: untaken([...state.endpoints, ...state.closed]),
+    sockets: endpoints([...reserved, ...on([], own)]),
+    endpoints: endpoints(untaken([...state.endpoints, ...state.closed])),
     published: endpoints(settings.isPrivate ? [] : state.published),
-    relayedPorts: ports(relayed.filter(({ address }) => !address)),
-    relayedEndpoints: endpoints(on([], relayed)),
+    relayedPorts: ports(exposed.filter(({ address }) => !address)),
+    relayedEndpoints: endpoints(on([], exposed)),
   };
 }
 

@@ -3,49 +3,85 @@
 import type { NodeFirewall } from "../../api/rules/node-firewall.ts";
 import { isWithin, localEndpoints, type Model } from "./model.ts";
 import type { Port } from "./ports.ts";
+import { ACCEPTED_MARK, ACCEPTED_MASK } from "./rules.ts";
 
-/** Packets to the machine itself, from a source IP or CIDR. */
-export interface InputMatch {
-  source: string;
+export const HOOKS = ["input", "forward", "output"] as const;
+export type Hook = (typeof HOOKS)[number];
+
+/** The packets that one accept rule matches. A link's name may end in "*". */
+export interface Opening extends Partial<Port> {
+  hook: Hook;
+  /** A rule that tested conntrack instead would make iptables refuse its own table. */
+  mark?: readonly [value: number, mask: number];
+  link?: string;
+  outLink?: string;
+  /** An IP or CIDR, as is `destination`. */
+  source?: string;
   destination?: string | undefined;
-  protocol?: string | undefined;
-  port?: number | undefined;
 }
 
-export interface Openings {
-  /** The links to which the machine itself sends. ACCEPTED_MARK covers input and forwarding. */
-  links: string[];
-  /** For a table that only its owner may change, and that cannot test the mark. */
-  unmarked: { trusted: string[]; inputs: InputMatch[] };
-}
+export const linkOpenings = (link: string): Opening[] => [
+  { hook: "input", link },
+  { hook: "forward", link },
+  { hook: "forward", outLink: link },
+  { hook: "output", outLink: link },
+];
+
+/** A CIDR gets no access to the machine itself. */
+export const cidrOpenings = (cidr: string): Opening[] => [
+  { hook: "forward", source: cidr },
+  { hook: "forward", destination: cidr },
+];
+
+export const portOpenings = (
+  sources: readonly string[],
+  ports: readonly (Port & { ip?: string })[],
+): Opening[] =>
+  sources.flatMap((source) =>
+    ports.map(
+      ({ ip, protocol, port }): Opening => ({
+        hook: "input",
+        source,
+        destination: ip,
+        protocol,
+        port,
+      }),
+    ),
+  );
 
 const ANYONE = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
 
-function inputsOf(model: Model, machines: readonly string[]): InputMatch[] {
-  const from = (sources: readonly string[], list: readonly (Port & { ip?: string })[]) =>
-    sources.flatMap((source) =>
-      list.map(({ ip, protocol, port }) => ({ source, destination: ip, protocol, port })),
-    );
+function unmarkedOpenings(model: Model): Opening[] {
+  const { pods = [], machines = [] } = Object.groupBy(model.peers, (cidr) =>
+    isWithin(model.inside, cidr.split("/")[0]!) ? "pods" : "machines",
+  );
   return [
-    ...from([ANYONE[model.family]], [...model.relayedPorts, ...model.relayedEndpoints]),
-    ...from(machines, [...model.ownPorts, ...localEndpoints(model)]),
-    ...from(model.allowed, model.closedSockets),
+    ...model.links.flatMap(linkOpenings),
+    ...pods.flatMap(cidrOpenings),
+    ...portOpenings([ANYONE[model.family]], [...model.relayedPorts, ...model.relayedEndpoints]),
+    ...portOpenings(machines, [...model.ownPorts, ...localEndpoints(model)]),
+    ...portOpenings(model.allowed, model.closed),
   ];
 }
 
+export interface Openings {
+  openings: readonly Opening[];
+  /** For a table that only its owner may change, and that cannot test the mark. */
+  whereOwned?: readonly Opening[];
+}
+
 export function openingsOf(models: readonly Model[]): Openings {
-  const links = [...new Set(models.flatMap((model) => model.links))];
-  const parts = models.map((model) => {
-    const isPods = (cidr: string): boolean => isWithin(model.inside, cidr.split("/")[0]!);
-    const machines = model.peers.filter((cidr) => !isPods(cidr));
-    return { pods: model.peers.filter(isPods), inputs: inputsOf(model, machines) };
-  });
+  const mark = [ACCEPTED_MARK, ACCEPTED_MASK] as const;
   return {
-    links,
-    unmarked: {
-      trusted: [...links, ...parts.flatMap(({ pods }) => pods)],
-      inputs: parts.flatMap(({ inputs }) => inputs),
-    },
+    // The models of all IP families have the same links.
+    openings: models
+      .slice(0, 1)
+      .flatMap(({ links }) => [
+        { hook: "input", mark },
+        { hook: "forward", mark },
+        ...links.map((outLink): Opening => ({ hook: "output", outLink })),
+      ]),
+    whereOwned: models.flatMap(unmarkedOpenings),
   };
 }
 

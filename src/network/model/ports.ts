@@ -1,5 +1,5 @@
 // Who owns each port of the machine.
-import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { contains, type Family, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 
 export interface Port {
   protocol: string;
@@ -32,11 +32,9 @@ export interface Listener extends PortClaim {
   isRemote?: true;
 }
 
-/** A TCP socket that listens on the machine. */
-export interface Socket {
-  /** May be a wildcard. */
-  ip: string;
-  port: number;
+/** A socket that listens on the machine. */
+export interface Socket extends PortClaim {
+  families: readonly Family[];
   /** Whether a process of the cluster has it. */
   isOwn: boolean;
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { isWithin } from "./model.ts";
 import { type Chains, clusterRules, legacyTransitRules, type Rule, transitRules } from "./rules.ts";
-import { type Changes, modelOf, tcp } from "./testing.ts";
+import { type Changes, modelOf, socket, tcp } from "./testing.ts";
 
 const LOCAL = ["192.0.2.1", "10.100.0.5", "10.244.0.1", "127.0.0.1"];
 const sets = { published: ["10.111.255.1 80", "10.244.0.1 6443"], backends: ["192.0.2.8 80"] };
@@ -99,8 +99,8 @@ const flagged: Changes = {
     { ...metrics, access: "published" },
   ],
 };
-const other = (ip: string, port: number): Changes => ({ sockets: [{ ip, port, isOwn: false }] });
-const own = (ip: string, port: number): Changes => ({ sockets: [{ ip, port, isOwn: true }] });
+const other = (ip: string, port: number): Changes => ({ sockets: [socket(ip, port, false)] });
+const own = (ip: string, port: number): Changes => ({ sockets: [socket(ip, port, true)] });
 
 test.each<[string, string, string, Changes?]>([
   ["a neighbor to a pod", `${LAN} 10.244.1.2 80`, "dropped"],

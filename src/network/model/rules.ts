@@ -172,7 +172,7 @@ function inputRules(model: Model): Rule[] {
     ...all("pass", { destinations: model.overlapped }),
     ...all(
       "accept",
-      { endpoints: model.closedSockets },
+      { endpoints: model.closed },
       { destinations: model.inside, ports: model.ownPorts },
     ),
   ];

@@ -1,7 +1,7 @@
 // A machine for the model's tests.
 import type { ListedLink, NetworkState } from "../kernel/links.ts";
 import { type GuardSettings, type GuardState, type Model, modelsOf } from "./model.ts";
-import type { Endpoint, Listener, Socket } from "./ports.ts";
+import { type Endpoint, type Listener, onAddress, type Socket } from "./ports.ts";
 
 export function link(
   ifname: string,
@@ -34,6 +34,14 @@ const listener = (port: number, more: Partial<Listener> = {}): Listener => ({
   protocol: "tcp",
   port,
   ...more,
+});
+
+export const socket = (ip: string, port: number, isOwn: boolean): Socket => ({
+  protocol: "tcp",
+  port,
+  ...onAddress(ip),
+  families: ["IPv4"],
+  isOwn,
 });
 
 export const settings: GuardSettings = {
@@ -89,7 +97,7 @@ export const modelOf = (changes: Changes = {}): Model =>
       listener(8443, { access: "relayed", yields: true, address: "192.0.2.1" }),
       listener(80, { access: "relayed", yields: true, address: "127.0.0.1" }),
     ],
-    sockets: changes.sockets ?? [{ ip: "0.0.0.0", port: 443, isOwn: true }],
+    sockets: changes.sockets ?? [socket("0.0.0.0", 443, true)],
     network,
     original: changes.wasRouter
       ? { unforwarded: [], unfiltered: [] }

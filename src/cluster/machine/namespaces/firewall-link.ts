@@ -1,6 +1,7 @@
 // The network helper connects as a process of the machine, and a firewall accepts everything from
 // loopback. While the machine filters its input, the cluster's packets to the machine's own
 // addresses therefore take a link instead. The kernel removes it with the cluster's namespaces.
+import { mayDrop } from "../../../network/firewall/chains.ts";
 import { Firewall } from "../../../network/firewall/firewall.ts";
 import { IpRoute } from "../../../network/iproute.ts";
 import type { NetworkState } from "../../../network/kernel/links.ts";
@@ -82,7 +83,8 @@ export async function keepFirewallLink(clusterId: string, routerPid: number): Pr
   const attempt = async (): Promise<void> => {
     generation = firewall.generation();
     try {
-      await sync(clusterId, routerPid, await firewall.filtersInput());
+      const inputs = (await firewall.chains()).filter(({ hook }) => hook === "input");
+      await sync(clusterId, routerPid, inputs.some(mayDrop));
       hasFailed = false;
       failureLog.succeeded();
     } catch (error) {
