@@ -128,6 +128,10 @@ export default command({
     );
     const unmounted = orphan && readIndex().find((e) => e.id === orphan.id && isUnmounted(e));
     const dir = orphan ? recreateDataDir(located.dir.path, orphan) : located.dir;
+    const unmountMoved =
+      orphan?.runtime === "embedded" && isRoot()
+        ? (await import("../../cluster/node/moved-mounts.ts")).findMovedMounts(dir, orphan)
+        : undefined;
     const options = {
       ...interactiveStopOptions(),
       ...(gracePeriod === undefined ? {} : { gracePeriod }),
@@ -136,6 +140,7 @@ export default command({
     let outcome = `; the data stays in ${dir.path}`;
     if (values.purge) outcome = describeDeletion(dir, await deleteCluster(dir, options));
     else await takeDown(dir, { ...options, purges: orphan !== undefined && !hasData(dir) });
+    unmountMoved?.();
     // Inside the namespaces, this command is the first step of that deletion.
     if (!values.purge && !orphan && !isInClusterNamespaces()) checkNotHalfDeleted(dir);
     if (!values.purge && orphan && !hasData(dir)) {
