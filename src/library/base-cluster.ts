@@ -1,6 +1,7 @@
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would change the public types
 
 import type { KubeObject } from "../api/object.ts";
+import { formatExplanations } from "../api/rules/explain/format.ts";
 import { causesOf, unhealthyComponents } from "../client/causes.ts";
 import { checkArgument, checkSurplus, warnOnce } from "../client/check-arguments.ts";
 import { applyChecked } from "../client/checked-manifests.ts";
@@ -8,6 +9,7 @@ import type { CheckedResource } from "../client/checked-resource.ts";
 import { checkWait, checkWaitForDeletion } from "../client/checked-waits.ts";
 import { Client, collectionOf } from "../client/client.ts";
 import { ClientEnvironment } from "../client/environment.ts";
+import { explainCluster } from "../client/explain.ts";
 import type { Manifests } from "../client/manifests.ts";
 import { warnOfMistakenName } from "../client/mistaken-name.ts";
 import type { OperatorManifests } from "../client/mod.ts";
@@ -170,6 +172,16 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
     const given = awaited.namespace || options?.namespace;
     const namespace = of.namespaced ? given || "default" : undefined;
     await warnOfMistakenName(api, of, awaited.name, namespace, Boolean(given));
+  }
+
+  /**
+   * Resolves with text that says which workloads, Services and routes do not serve, and why, with
+   * the last lines of their logs. It is empty if none shows a problem.
+   */
+  async explain(): Promise<string> {
+    // As a component, so that injected faults do not apply.
+    const api = this.backend.transport("system:kubun:explain", "system:masters");
+    return formatExplanations(await explainCluster(api, { now: this.clock.now() }));
   }
 
   /**

@@ -268,6 +268,18 @@ test("the calls for real pods are refused with simulated ones", async () => {
   for (const call of calls) await expect(call()).rejects.toThrow("needs real pods");
 });
 
+test("explain names what does not serve, despite injected faults, and is empty once all does", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, simulated: true });
+  const containers = [{ name: "a", image: "a", envFrom: [{ secretRef: { name: "db" } }] }];
+  await cluster.in("v1/Pod").create({ metadata: { name: "web" }, spec: { containers } });
+  await cluster.faults.add({ type: "error", verbs: ["list"], resources: ["events"] });
+  await cluster.waitFor("v1/Pod", "web", "Ready=False");
+  expect(await cluster.explain()).toMatch(/Pod default\/web.*secret "db" not found/s);
+  await cluster.in("v1/Secret").create({ metadata: { name: "db" } });
+  await cluster.waitFor("v1/Pod", "web", "Ready");
+  expect(await cluster.explain()).toBe("");
+});
+
 test("as with `up`, a cluster has the root CA, signed certificates, NodeRestriction and component settings", async () => {
   await using cluster = await Cluster.start({
     featureGates: { StorageVersionMigrator: true },

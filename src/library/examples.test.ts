@@ -43,8 +43,8 @@ test.skipIf(lacks("kubectl"))("every documented example passes", async () => {
       "src/client/operator/operate.ts",
     ]
       .flatMap((file) => examplesOf(readFileSync(join(root, file), "utf8")))
-      // These examples need the reader's own kubeconfig, or a browser.
-      .filter((code) => !/Client\.connect\(|location\.origin/.test(code));
+      // These examples need the reader's own kubeconfig or project, or a browser.
+      .filter((code) => !/Client\.connect\(|location\.origin|buildImage/.test(code));
     expect(examples.length).toBeGreaterThan(6);
     for (const [i, code] of examples.entries())
       writeFileSync(join(dir, `example-${i}.test.ts`), runnable(code));

@@ -77,7 +77,9 @@ export class RealBackend implements Backend {
         },
         { cert: read("ca.crt"), key: read("ca.key") },
       );
-      const options = { userAgent: "kubun", bigInts: true, onWarning: printWarning };
+      // A test cannot act on a warning about the library's own requests.
+      const onWarning = /^(system:)?kubun:/.test(user) ? undefined : printWarning;
+      const options = { userAgent: "kubun", bigInts: true, onWarning };
       return new HttpTransport({ ...this.#config, ...keyPair }, options);
     });
   }

@@ -27,7 +27,7 @@ import { crds, installKwokCrds } from "./crd.ts";
 import { type IngressFilter, SimulatedIngresses } from "./ingresses.ts";
 import { collectionOf } from "./kinds.ts";
 import { isStrict } from "./kubelet/behavior.ts";
-import { SimulatedKubelet, type StartCheckListener } from "./kubelet/controller.ts";
+import { SimulatedKubelet } from "./kubelet/controller.ts";
 import { NodeLeases } from "./leases.ts";
 import { ensureNodes } from "./nodes.ts";
 import { MAX_REQUESTS } from "./parallel.ts";
@@ -50,7 +50,6 @@ export interface SimulationOptions extends Partial<Settings<typeof simulationOpt
   skipSimulatedWebhooks?: boolean | undefined;
   /** How many of those nodes an earlier start has created. They are not created again. */
   createdNodes?: number | undefined;
-  onStartCheck?: StartCheckListener | undefined;
   /** Milliseconds from a pod's creation until its node first looks at it. Default 0. */
   podStartDelay?: number | undefined;
   /**
@@ -326,7 +325,6 @@ export class Simulation implements Component {
         allocateIP: () => this.#podAddresses.allocate(),
         gates: gatesOf(this.#options),
         clusterDomain: this.#options.clusterDomain ?? "cluster.local",
-        onStartCheck: this.#options.onStartCheck,
         podStartDelay: this.#options.podStartDelay,
         maxFailedPods: this.#options.maxFailedPods,
         workers: MAX_REQUESTS,

@@ -1,7 +1,6 @@
 // The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are
 // scheduled to them.
 import { setNodesApart } from "../../simulation/mod.ts";
-import { recordUnstartablePods } from "../model/unstartable-pods.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { createClasses, createSimulation } from "./simulated-cluster.ts";
 
@@ -9,7 +8,7 @@ const TAINT = "kwok.x-k8s.io/node=fake:NoSchedule";
 const STEP = "simulated nodes";
 
 export async function startSimulation(context: ControlPlaneContext): Promise<void> {
-  const { dir, cluster, previous, plane, api, progress, addComponent, runSetupTask } = context;
+  const { cluster, previous, plane, api, progress, addComponent, runSetupTask } = context;
   const started = performance.now();
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
   const succeeded = await runSetupTask(STEP, async () => {
@@ -26,7 +25,6 @@ export async function startSimulation(context: ControlPlaneContext): Promise<voi
           ? cluster.strictNodes !== false
           : undefined,
       skipSimulatedWebhooks: cluster.skipSimulatedWebhooks === true,
-      onStartCheck: cluster.testing ? recordUnstartablePods(dir.path) : undefined,
       installCrds: true,
       nodeTaints: cluster.runtime === "none" ? [] : [TAINT],
     });

@@ -11,7 +11,6 @@ import { storedCluster } from "../../cluster/model/remedy.ts";
 import { encodeValues } from "../../cluster/model/spec-values.ts";
 import { becomeUser, userEnvironment } from "../../cluster/model/sudo-user.ts";
 import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
-import { readUnstartablePods } from "../../cluster/model/unstartable-pods.ts";
 import {
   findProgram,
   forwardedSignals,
@@ -23,20 +22,11 @@ import { departuresOf, variablesOf } from "./run/announce.ts";
 import { runFlags, withRunDefaults } from "./run/flags.ts";
 import { withEnvironmentVersion, withSpecValues } from "./up/request.ts";
 
-function reportUnstartablePods(dataDir: string, isStrict: boolean): void {
-  const pods = readUnstartablePods(dataDir);
-  if (pods.length === 0) return;
-  const heading = isStrict
-    ? "these pods could not start:"
-    : "a real node would not have started these pods:";
-  process.stderr.write(`kubun: ${[heading, ...pods].join("\n  ")}\n`);
-}
-
 export default command({
   name: "run",
   summary: "Runs a command with a temporary cluster, and deletes the cluster afterwards",
   usage: "-- COMMAND [ARGUMENT...]",
-  description: `The command gets KUBECONFIG and KUBUN_CLUSTER, and kubun returns its exit code.
+  description: `The command gets KUBECONFIG and KUBUN_CLUSTER, and kubun returns its exit code. If that is not 0, kubun prints why workloads do not serve.
 With --nodes, it also gets KUBUN_INGRESS_URL, KUBUN_INGRESS_PORT and KUBUN_INGRESS_HTTPS_PORT, and with --registry, KUBUN_REGISTRY.
 By default the cluster has one simulated node, and needs neither root nor Linux.
 The other settings of 'kubun up' work too.`,
@@ -120,7 +110,6 @@ The other settings of 'kubun up' work too.`,
     const code = await runForwardingSignals(path, file, rest, env, (pid) =>
       keeper.trackCommand(pid),
     );
-    reportUnstartablePods(started.dataDir, cluster.strictNodes !== false);
     const isClean = await keeper.finish(code === 0 ? "passed" : "failed");
     return code || (isClean ? 0 : 1);
   },

@@ -19,9 +19,8 @@ import {
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import { admissionFailure } from "../../pod/admission.ts";
 import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
-import { admissionContextOf, withReportedResources } from "./admission.ts";
+import { withReportedResources } from "./admission.ts";
 import { isStrict } from "./behavior.ts";
 import { ExclusiveClaims } from "./exclusive-claims.ts";
 import {
@@ -32,11 +31,6 @@ import {
 } from "./references.ts";
 import { syncPod } from "./sync.ts";
 
-/**
- * Receives, after each check of a pod, why a kubelet would not start it, or undefined if it would.
- */
-export type StartCheckListener = (pod: core.Pod, error: string | undefined) => void;
-
 export interface KubeletOptions {
   informers: InformerFactory;
   /** The pod's node, if that is simulated and not stopped. */
@@ -46,8 +40,6 @@ export interface KubeletOptions {
   allocateIP(): string;
   gates: FeatureGates;
   clusterDomain: string;
-  /** With this, the pods of all nodes are checked, although only strict nodes hold them back. */
-  onStartCheck?: StartCheckListener | undefined;
   podStartDelay?: number | undefined;
   maxFailedPods?: number | undefined;
   workers: number;
@@ -98,10 +90,7 @@ export class SimulatedKubelet {
   /** By node, the pods whose resize does not fit yet. */
   readonly #deferred = new WaitingPods();
   readonly #exclusiveClaims: ExclusiveClaims;
-  /**
-   * Resolves when the objects that pods refer to are cached. Only strict nodes and `onStartCheck`
-   * need them.
-   */
+  /** Resolves when the objects that pods refer to are cached. Only strict nodes need them. */
   #referencesSynced: Promise<unknown> | undefined;
   /** With `maxFailedPods`, the number of pods that failed, by `revisionOf`. */
   readonly #failedPods = new Map<string, number>();
@@ -229,7 +218,7 @@ export class SimulatedKubelet {
     const { informers, podsOn, nodeIp, allocateIP, gates, recorder, clock } = this.#options;
     const { name, namespace, uid, resourceVersion } = pod.metadata;
     const nodeName = node.metadata.name!;
-    const startErrors = await this.#check(pod, node);
+    const startErrors = isStrict(node) ? await this.#startErrors(pod, node) : undefined;
     const otherActivePods = () =>
       podsOn(nodeName)
         .filter(
@@ -275,23 +264,7 @@ export class SimulatedKubelet {
     return written && nextSyncDelay === 0 ? this.#syncStatus(written, node) : nextSyncDelay;
   }
 
-  /** Returns the errors that hold the pod back on this node. */
-  async #check(pod: core.Pod, node: core.Node): Promise<StartErrors | undefined> {
-    const { onStartCheck, gates } = this.#options;
-    // Once a pod has passed, it no longer matters whether its ConfigMaps exist.
-    const hasPassed =
-      pod.status?.startTime && !this.#blocked.has(pod.metadata.namespace!, keyOf(pod));
-    const listener = hasPassed || pod.metadata.deletionTimestamp ? undefined : onStartCheck;
-    if (!listener && !isStrict(node)) return undefined;
-    const errors = await this.#startErrors(pod, node);
-    listener?.(
-      pod,
-      admissionFailure(pod, [], admissionContextOf(node, gates))?.message ??
-        firstStartError(errors),
-    );
-    return isStrict(node) ? errors : undefined;
-  }
-
+  /** Returns the errors that hold the pod back on a strict node. */
   async #startErrors(pod: core.Pod, node: core.Node): Promise<StartErrors> {
     const { informers } = this.#options;
     const [configMapInformer, secretInformer, claimInformer] = [

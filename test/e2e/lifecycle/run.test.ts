@@ -83,43 +83,27 @@ test("a command gets a cluster, its input, faults and the clock; its failure is 
 
   const kept = join(dir, "kept", readdirSync(join(dir, "kept"))[0]!);
   const read = (name: string) => readFileSync(join(kept, name), "utf8");
-  expect(readdirSync(kept).sort()).toEqual(["events.txt", "logs", "objects"]);
+  expect(readdirSync(kept).sort()).toEqual(["causes.txt", "events.txt", "logs", "objects"]);
   expect(read("events.txt")).toMatch(/Scheduled +pod\/web/);
   expect(read("objects/pods.yaml")).toContain("\nkind: Pod\n");
   expect(read("objects/secrets.yaml")).toContain("key: REDACTED");
 });
 
-test("run names the pods that a kubelet would reject, also deleted ones, and starts them only with --strict-nodes=false", async () => {
-  const needsSecret = (name: string): string =>
-    `--overrides='{"spec": {"containers": [{"name": "a", "image": "a", "envFrom": [{"secretRef": {"name": "${name}"}}]}]}}'`;
-  // kubectl checks the name in --image itself.
-  const invalidImage = `--overrides='{"spec": {"containers": [{"name": "invalid", "image": ":1.16.0"}]}}'`;
-  const lenient = `
-    kubectl run invalid --image=a ${invalidImage}
-    kubectl run late --image=a ${needsSecret("late")}
-    kubectl run never --image=a ${needsSecret("never")}
-    kubectl wait pod --all --for=condition=Ready --timeout=2m
-    kubectl create secret generic late
-    until test "$(grep -c default/late $KUBUN_CLUSTER/log/unstartable-pods.jsonl)" = 2; do sleep 0.1; done
-    kubectl delete pod --all`;
-  const { code, stderr } = await kubun(
-    ["run", "--strict-nodes=false", "--", "sh", "-ec", lenient],
-    { cwd: dir, env },
-  );
-  expect(code, stderr).toBe(0);
-  expect(stderr.trimEnd().split("\n").slice(1)).toEqual([
-    "kubun: its nodes are simulated, so no container runs",
-    "kubun: a real node would not have started these pods:",
-    expect.stringContaining("  default/invalid: container invalid: InvalidImageName: "),
-    '  default/never: container a: CreateContainerConfigError: secret "never" not found',
-  ]);
-
-  const strict = `
-    kubectl run invalid --image=a ${invalidImage}
-    kubectl wait pod invalid --for=jsonpath='{.status.containerStatuses[0].state.waiting.reason}'=InvalidImageName --timeout=2m`;
-  const held = await kubun(["run", "--", "sh", "-ec", strict], { cwd: dir, env });
-  expect(held.code, held.stderr).toBe(0);
-  expect(held.stderr).toContain("kubun: these pods could not start:\n  default/invalid: ");
+test("a failed command is followed by the causes, which are also the first artifact", async () => {
+  const script = `
+    kubectl create deployment web --image=a
+    kubectl patch deployment web -p '{"spec": {"template": {"spec": {"containers": [{"name": "a", "envFrom": [{"secretRef": {"name": "db"}}]}]}}}}'
+    until kubectl get pods | grep -q CreateContainerConfigError; do sleep 0.1; done
+    $KUBUN fault add error --verb list
+    exit $0`;
+  const runUntil = (code: string) =>
+    kubun(["run", "--keep-on-failure=kept", "--", "sh", "-ec", script, code], { cwd: dir, env });
+  expect((await runUntil("0")).stderr).not.toContain("Deployment");
+  const { stderr } = await runUntil("1");
+  const kept = join(dir, "kept", readdirSync(join(dir, "kept"))[0]!);
+  const causes = readFileSync(join(kept, readdirSync(kept).sort()[0]!), "utf8");
+  expect(causes).toMatch(/do not serve:\nDeployment default\/web .*secret "db" not found/s);
+  expect(stderr).toContain(`kubun: ${causes}`);
 });
 
 test("the keeper terminates a command whose PID kubun run did not live to send", async () => {

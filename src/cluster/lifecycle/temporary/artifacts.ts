@@ -11,7 +11,6 @@ import { redactSecret } from "../../../api/rules/redact.ts";
 import { HttpTransport } from "../../../client/http.ts";
 import { defaultConfig } from "../../../client/kubeconfig.ts";
 import { builtin, pods } from "../../../client/resources.ts";
-import { connectServices } from "../../../client/services.ts";
 import type { ApiTransport, Target } from "../../../client/transport.ts";
 import { errorMessage } from "../../../platform/errors.ts";
 import { formatColumns } from "../../../platform/text-table.ts";
@@ -130,10 +129,6 @@ async function saveState(
   copied: ReadonlySet<string>,
   recordError: ErrorRecorder,
 ): Promise<void> {
-  // The failed test's injected faults would hit these requests too. A cluster without fault
-  // injection rejects this call.
-  using services = await connectServices({ kubeconfig });
-  await services.faults.clear({}).catch(() => undefined);
   const api = new HttpTransport(await defaultConfig(kubeconfig));
   await saveEvents(api, join(dir, "events.txt")).catch(recordError("events"));
   await saveObjects(api, join(dir, "objects"), recordError).catch(recordError("objects"));
@@ -183,16 +178,19 @@ export async function writeArtifacts(
 
 /**
  * Saves into a new directory below `parent`, so that nothing is overwritten.
- * @param isRunning false for a cluster that did not start, which has only logs
+ * @param causes the text of the first file. Undefined for a cluster that did not start, which has
+ *   only logs
  */
 export async function saveArtifacts(
   cluster: StartedCluster,
   parent: string,
-  isRunning: boolean,
+  causes: string | undefined,
 ): Promise<void> {
+  const isRunning = causes !== undefined;
   if (!existsSync(join(cluster.dataDir, "log"))) return;
   makeDirectories(parent, sudoUser());
   const dir = mkdtempSync(join(parent, `${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}-`));
+  if (isRunning) writeFileSync(join(dir, "causes.txt"), causes);
   await writeArtifacts(cluster, dir, isRunning);
   await chownTree(dir, sudoUser());
   process.stderr.write(

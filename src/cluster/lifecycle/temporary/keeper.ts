@@ -87,6 +87,20 @@ function terminateUnreportedCommand({ dataDir }: ScratchDir): void {
     signalProcess(command, "SIGTERM");
 }
 
+/** @param isRunning false for a cluster that did not start, whose reason has been printed */
+async function reportFailure(
+  started: StartedCluster,
+  { artifacts }: ClusterRequest,
+  isRunning: boolean,
+): Promise<void> {
+  const causes = isRunning
+    ? await (await import("./causes.ts")).describeCauses(started.kubeconfig)
+    : undefined;
+  if (causes) process.stderr.write(`kubun: ${causes}`);
+  if (artifacts)
+    await (await import("./artifacts.ts")).saveArtifacts(started, artifacts, causes).catch(warn);
+}
+
 /** Resolves with the exit code of the keeper. */
 export async function runKeeper(): Promise<number> {
   const input = readInput();
@@ -111,10 +125,7 @@ export async function runKeeper(): Promise<number> {
     if (code === 0) process.stdout.write(`${JSON.stringify(started)}\n`);
     outcome = code === 0 ? await input.outcome : "failed";
     if (outcome === "interrupted") terminateUnreportedCommand(scratch);
-    if (outcome === "failed" && request.artifacts)
-      await (await import("./artifacts.ts"))
-        .saveArtifacts(started, request.artifacts, code === 0)
-        .catch(warn);
+    if (outcome === "failed") await reportFailure(started, request, code === 0);
     return code;
   } finally {
     await scratch.remove();
