@@ -77,7 +77,7 @@ test("no block of the manual relies on kubectl's current context", () => {
     .flatMap((page) => blocksOf(page))
     .filter(({ page, test }) => page !== "README.md" && test !== "tour" && test !== "hosts");
   const unpinned = blocks.filter(({ text }) =>
-    usesCurrentContext.test(text.split(/^export KUBECONFIG=|^kubun run /m)[0]!),
+    usesCurrentContext.test(text.split(/^export KUBECONFIG=|^(?:sudo )?kubun run /m)[0]!),
   );
   expect(unpinned.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
 });

@@ -169,6 +169,7 @@ export const testPackages: readonly SystemPackage[] = [
     services: ["postgresql.service"],
   },
   { name: "python3-pip", why: "installs the Python client", files: ["pip3"] },
+  { name: "jq", why: "the manual's examples", files: ["jq"] },
   { name: "fish", why: "completion in another shell than bash", files: ["fish"] },
   { name: "libfaketime", why: "a clock that jumps", files: fakeClocks },
   { name: "apparmor", why: "reads the profile of containers", files: ["apparmor_parser"] },

@@ -64,6 +64,7 @@ export const peers = {
   "python-client": tools.pythonClient,
   qemu: () => installAvailable(machinePackages),
   releases: fetchReleases,
+  tilt: () => fetchFromCondaForge("tilt"),
   traefik: () => fetchFromCondaForge("traefik"),
   upstream: () => process.env.KUBUN_UPSTREAM || fetchFromCondaForge("upstream"),
   verdaccio: tools.verdaccio,

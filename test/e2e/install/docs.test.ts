@@ -1,6 +1,6 @@
 // The commands of the whole manual. readme.test.ts has those of the README alone.
 //
-// @peers helm
+// @peers helm tilt
 // @not-on-deno the manual's kubun runs the executable
 // @long
 // @reads README.md docs/ examples/ src/cmd/ src/components/calico/ src/components/etcd/

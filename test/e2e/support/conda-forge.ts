@@ -9,6 +9,7 @@ export const condaPackages = {
   minio: "minio-server=2025.01.20.14.49.07",
   nodejs: "nodejs=26.10.0",
   "oauth2-proxy": "oauth2-proxy=7.15.1",
+  tilt: "tilt=0.36.3",
   traefik: "traefik=3.7.1",
   upstream: "kubernetes-server=1.34.3",
 } as const;

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { type Block, firstLineNotPrinted, installBlock } from "../../../scripts/docs/doc-blocks.ts";
+import { condaDirectory } from "./conda-forge.ts";
 import { addUser, UID, userCommand } from "./ordinary-user.ts";
 import { OwnMachine } from "./own-machine.ts";
 import { ADD_USER, asUser } from "./sudo-user.ts";
@@ -85,7 +86,7 @@ async function furnish(machine: OwnMachine, clone: Clone): Promise<void> {
 /** Prepares the machine for a reader, and returns the command that runs a shell as that reader. */
 type LogIn = (machine: OwnMachine, clone: Clone, shell: string[]) => Promise<string[]>;
 
-const path = `${process.env.PATH}:/run/tools`;
+const path = `${process.env.PATH}:/run/tools:${condaDirectory("tilt")}/bin`;
 
 const withSudo: LogIn = async (machine, clone, shell) => {
   await furnish(machine, clone);

@@ -1,0 +1,3 @@
+image: shop:1
+host: shop.localhost
+password: for-development
