@@ -14,6 +14,7 @@ import { ImageSync } from "../images/sync.ts";
 import { registryListener } from "../machine/cluster-listeners.ts";
 import { listeners } from "../machine/listeners.ts";
 import type { HostPorts } from "../machine/namespaces/host-ports.ts";
+import { PortReservation } from "../machine/port-reservation.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
 import { registryUsersOf } from "../model/registry-users.ts";
@@ -64,7 +65,10 @@ async function publish(hostPorts: HostPorts, cluster: ClusterFile, port: number)
  * Chooses the registry's port. A saved port is reused after a restart, because image references
  * such as localhost:5000/app contain it.
  */
-async function portOf({ dir, cluster, hostPorts }: ControlPlaneContext): Promise<number> {
+async function portOf(
+  { dir, cluster, hostPorts }: ControlPlaneContext,
+  reservation: PortReservation,
+): Promise<number> {
   const fixedPort = cluster.registryPort || Number(readText(dir.file("registry/port")) ?? 0);
   const portsInUse = new Set([
     ...listeners().map(({ port }) => port),
@@ -72,7 +76,9 @@ async function portOf({ dir, cluster, hostPorts }: ControlPlaneContext): Promise
   ]);
   let port = fixedPort || FIRST_REGISTRY_PORT;
   const tryPublish = async () => !hostPorts || (await publish(hostPorts, cluster, port));
-  while (!fixedPort && (portsInUse.has(port) || !(await tryPublish()))) port++;
+  const isFree = async () =>
+    !portsInUse.has(port) && reservation.tryReserve(port) && (await tryPublish());
+  while (!fixedPort && !(await isFree())) port++;
   if (!(await tryPublish()))
     throw new SpecError(
       `the registry's port ${port} is in use: choose another port with {registry.port}`,
@@ -86,9 +92,12 @@ export async function startRegistry(context: ControlPlaneContext, nodeIp: string
     context;
   if (!(await isFirstMachine(context))) return;
   const users = registryUsersOf(cluster);
+  // Until the registry listens, a cluster that starts at the same time would choose the same port.
+  const reservation = new PortReservation();
+  using _ = { [Symbol.dispose]: () => reservation.release() };
   const settings: RegistryProgramSettings = {
     dir: dir.file("registry"),
-    port: await portOf(context),
+    port: await portOf(context, reservation),
     users,
     socket: context.hostPorts && socketOf(cluster),
     // The image's entrypoint sets this. It is no setting of the cluster, because the address

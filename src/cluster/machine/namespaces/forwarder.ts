@@ -133,10 +133,14 @@ export class Forwarder {
   }
 
   async #listen(holder: string, forward: Forward | PrivateForward): Promise<OpenForward> {
-    if ("path" in forward) return { forward, close: await openPrivatePort(forward) };
-    // Root's clusters do not listen on their Ingress ports before they have an Ingress.
-    if (holder.startsWith("ingress ") && !forward.openPort && isReserved(forward.from.port))
+    // Root's clusters reserve these ports before they listen on them.
+    if (
+      /^(ingress|registry)/.test(holder) &&
+      !("openPort" in forward) &&
+      isReserved(forward.from.port)
+    )
       throw Object.assign(new Error("another cluster has reserved it"), { code: "EADDRINUSE" });
+    if ("path" in forward) return { forward, close: await openPrivatePort(forward) };
     const from = { ...forward.from, port: forward.openPort ?? forward.from.port };
     const socket = this.#hostPorts.open(from, forward.to);
     return {
