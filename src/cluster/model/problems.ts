@@ -108,7 +108,7 @@ export const problemKinds = {
   },
   PortBlocked: {
     severity: "warning",
-    message: (ports) => `no rule admits ${ports}, which drops by default`,
+    message: (ports) => `no rule names ${ports}, which drops by default`,
     remedy: (_, command) => `to admit everyone, run: ${command}`,
   },
   PortWillClose: {
