@@ -58,6 +58,7 @@ function ruleTexts(family: Family, rule: Rule): string[] {
     rule.link && `iifname "${rule.link}"`,
     rule.outLink && `oifname "${rule.outLink}"`,
     rule.isReset && "tcp flags & rst == rst",
+    rule.isFromMachine && "fib saddr type local",
     rule.isSwitched && "meta iif 0",
     // br_netfilter gives a frame for another guest the type "host" too.
     switchedBy &&

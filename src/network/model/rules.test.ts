@@ -37,6 +37,7 @@ function send(text: string, changes?: Changes): string {
     (!r.switchedBy || (r.switchedBy.name === link && states.has("switched"))) &&
     (!r.exceptMacs || states.has("switched")) &&
     (!r.isSwitched || states.has("switched")) &&
+    (!r.isFromMachine || LOCAL.includes(from)) &&
     (!r.isReset || states.has("rst")) &&
     (!r.sources || isWithin(r.sources, from)) &&
     (!r.destinations || isWithin(r.destinations, to)) &&
@@ -186,6 +187,7 @@ test.each<[string, string, string, Changes?]>([
   ["the LAN through the machine to itself", `${LAN} 192.0.2.8 22 out=br0`, "dropped"],
   ["Docker to a pod", `${DOCKER} 10.244.1.2 80`, "accepted"],
   ["Docker to the LAN", `${DOCKER} 192.0.2.9 80 snat`, "left"],
+  ["the machine's own packet on a bridge", "docker0 192.0.2.1 172.17.0.2 0", "left"],
   ["its reply", `${LAN} 172.17.0.2 1 reply`, "left"],
   ["the same, without NAT", `${DOCKER} 192.0.2.9 80`, "dropped"],
   ["a new bridge with NAT", "docker9 172.18.0.2 192.0.2.9 80 snat", "left"],

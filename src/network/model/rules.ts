@@ -44,8 +44,10 @@ export interface Match {
   switchedBy?: Bridge;
   /** A frame to one of these addresses is routed, and not switched. */
   exceptMacs?: readonly string[];
-  /** After forwarding: no input interface, as if a bridge has switched the packet or the machine sends it. */
+  /** After forwarding: a bridge has switched the packet, which then has no input interface. */
   isSwitched?: true;
+  /** The source is an address of the machine. */
+  isFromMachine?: true;
   /** "unseen" would not pass the fuse, and "service" is kube-proxy's default masquerade bit. */
   mark?: "unseen" | "accepted" | "service";
   sources?: readonly string[];
@@ -114,6 +116,9 @@ export const uplinkBridges = ({ roles }: Model): Bridge[] =>
   roles.bridges.filter(({ name }) => roles.uplinks.includes(name));
 
 const LOOPBACK_CIDRS = { IPv4: ["127.0.0.0/8"], IPv6: [] };
+
+/** Source addresses whose packets no machine routes. */
+const UNROUTED = { IPv4: ["0.0.0.0/32"], IPv6: ["::/128", "fe80::/10"] };
 
 /** The bridges of all clusters' pods and simulated hosts. */
 const CLUSTER_BRIDGES = ["kb-*", "kn-*"];
@@ -267,7 +272,13 @@ export function transitRules(model: Model): Partial<Chains> {
       { action: "drop" },
     ],
     postrouting: [
-      ...all("pass", { isSwitched: true }),
+      // Some of the machine's own packets, such as those of neighbor discovery, have an input interface.
+      ...all(
+        "pass",
+        { isSwitched: true },
+        { isFromMachine: true },
+        { sources: UNROUTED[model.family] },
+      ),
       ...wanted,
       // Another program may have replaced the mark of a cluster's packet since `transit`.
       ...all("pass", ...fromLinks(CLUSTER_BRIDGES), { ...fromGuest, state: "snat" }),

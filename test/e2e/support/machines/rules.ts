@@ -59,7 +59,8 @@ export function mustConnect(
   }
   const word = table[TARGETS.indexOf(target)]![SOURCES.indexOf(source)];
   // The manual states this limit: without the tables, a packet that another rule marks is not blocked.
-  if (isFlushed && machine.marks && word !== "Firewall" && !hasFirewall) return undefined;
+  const mayAdmit = !hasFirewall || machine.admits !== "nobody";
+  if (isFlushed && machine.marks && word !== "Firewall" && mayAdmit) return undefined;
   switch (word) {
     case "Yes":
       return onceServing(true);

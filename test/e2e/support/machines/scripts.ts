@@ -149,8 +149,10 @@ const CLOSING_RULES = [
 function markRules({ marks, firewall }: Machine): string[] {
   if (!marks) return [];
   const { value, place } = marks;
+  // kube-proxy has set its masquerade bit by then.
+  const kept = place === "mangle" ? "meta mark | " : "";
   const chain = (hook: string, priority: number, match = "iifname != lo"): string =>
-    `chain ${hook} { type filter hook ${hook} priority ${priority}; ${match} meta mark set ${value}; }`;
+    `chain ${hook} { type filter hook ${hook} priority ${priority}; ${match} meta mark set ${kept}${value}; }`;
   const outsiders = `ip saddr { ${addresses.gateway[0]}, 192.168.0.0/16 } tcp dport { ${LISTED_PORTS} }`;
   const chains = {
     raw: [chain("prerouting", -300)],
@@ -160,8 +162,8 @@ function markRules({ marks, firewall }: Machine): string[] {
   };
   const inFirewall = {
     none: ":",
-    iptables: `iptables -I INPUT -s ${addresses.gateway[0]} -j MARK --set-mark ${value}`,
-    nftables: `nft insert rule inet filter input ip saddr ${addresses.gateway[0]} meta mark set ${value}`,
+    iptables: `iptables -I INPUT -s ${addresses.gateway[0]} -p tcp -m multiport --dports ${LISTED_PORTS} -j MARK --set-mark ${value}`,
+    nftables: `nft insert rule inet filter input '${outsiders}' meta mark set ${value}`,
   };
   return [
     `nft 'table inet marks {\n${chains[place].join("\n")}\n}'`,
