@@ -85,7 +85,10 @@ export type Convert = (object: KubeObject) => { spec: unknown; status?: object |
  */
 export interface Version {
   readonly name: string;
+  readonly apiVersion: string;
   readonly schema: JSONSchemaProps;
+  readonly served: boolean;
+  readonly storage: boolean;
   /** The name of the next version. */
   readonly next?: string;
   readonly up?: Convert;
@@ -268,10 +271,12 @@ export function customResource<Spec, Status = unknown, OldSpec = unknown, OldSta
     },
   };
   const { previous } = options as CustomResourceOptions<unknown, unknown>;
-  versionsByCrd.set(crd, [
-    { name: version, schema },
-    ...(previous ? addPrevious(crd, previous) : []),
-  ]);
+  const older = previous ? addPrevious(crd, previous) : [];
+  const versions = [{ name: version, apiVersion: `${group}/${version}`, schema }, ...older];
+  versionsByCrd.set(
+    crd,
+    crd.spec.versions.map(({ served, storage }, i) => ({ ...versions[i]!, served, storage })),
+  );
   specSchemas.set(crd, options.spec);
   return { ...collection<CustomObject<Spec, Status>>(group, version, plural, kind, scope), crd };
 }

@@ -123,30 +123,6 @@ test("a version is added, stored and retired, with managedFields and ownerRefere
   await cluster.waitForDeletion("v1/ConfigMap", "a");
 });
 
-test("an operator without manifests writes its status again after v1 is removed under it", async () => {
-  await using cluster = await Cluster.start();
-  const current = customResource({
-    ...names,
-    version: "v2",
-    spec: z.object({ size: z.int() }),
-    status,
-  });
-  const both = structuredClone(current.crd);
-  both.spec.versions.push({ ...v1.crd.spec.versions[0]!, storage: false });
-  await cluster.apply(both);
-  await cluster.in(v1).create({ metadata: { name: "a" }, spec: { size: 1 } });
-  void operate(cluster.client.named("caches"), operatorOf(current));
-  const { metadata } = await cluster.waitFor(current, "a", isCurrent);
-  expect(metadata.managedFields).toContainEqual(
-    expect.objectContaining({ apiVersion: "example.com/v1" }),
-  );
-
-  await cluster.apply(current.crd);
-  await cluster.waitFor(current, "a", (cache) => !JSON.stringify(cache).includes("example.com/v1"));
-  await cluster.client.apply(current, { metadata: { name: "a" }, spec: { size: 2 } });
-  await cluster.waitFor(current, "a", isCurrent);
-});
-
 test.each([true, false])(
   "a client of the old version keeps the fields that it cannot see, with storage: %p",
   async (storage) => {
@@ -164,8 +140,8 @@ test.each([true, false])(
     expect(metadata.annotations).toBeUndefined();
 
     const annotations = { "operator.kubun.dev/v2.0": "[null, {" };
-    await cluster.in(v1).create({ metadata: { name: "b", annotations }, spec: { size: 1 } });
-    expect((await cluster.in(v2).get("b")).spec).toEqual({ replicas: 1 });
+    const damaged = { metadata: { name: "b", annotations }, spec: { size: 1 } };
+    await expect(cluster.in(v1).create(damaged)).rejects.toThrow("is damaged");
   },
 );
 

@@ -15,7 +15,7 @@ import type { Webhook } from "../installation.ts";
 import type { Stored } from "../object-types.ts";
 import { editable } from "../results.ts";
 import { applyProblemOf, withoutDroppedFields } from "./applied.ts";
-import { convertedTo, type Resource } from "./conversion.ts";
+import { convertedTo } from "./conversion.ts";
 import type { AdmissionTools, Operator } from "./definition.ts";
 import type { Hook } from "./layout.ts";
 import { withEmptied } from "./partial-objects.ts";
@@ -102,7 +102,7 @@ async function verdictOf(
     const part = request.subResource === "status" ? "status" : "spec";
     const { fieldManager } = (request.options ?? {}) as { fieldManager?: string };
     // Where only hidden fields remain, an apply leaves a null, which the schema would refuse.
-    const filled = { ...write, object: withEmptied(write.object as Resource, schema) as Resource };
+    const filled = { ...write, object: withEmptied(write.object, schema) };
     const object = withoutDroppedFields(of, filled, part, fieldManager);
     const result = applyProblemOf(write, part) ?? settled(of, { ...write, object });
     return typeof result === "string" ? verdictFor(result) : changeTo(write.object, result);

@@ -5,10 +5,10 @@ import { parseJson } from "../../api/codec/exact.ts";
 import { deepEqual, isObject } from "../../api/equal.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Collection } from "../resources.ts";
-import { convertedTo, type Resource } from "./conversion.ts";
+import { convertedTo } from "./conversion.ts";
 import type { Fields } from "./managed-fields.ts";
 import type { Write } from "./scale.ts";
-import { itemIdOf } from "./schema-fit.ts";
+import { itemIdOf, type Resource } from "./schema-fit.ts";
 
 type Part = "spec" | "status";
 /** Gets a member's path, and its value if it is owned as a whole. Returns whether it stays. */
@@ -72,8 +72,7 @@ export function withoutDroppedFields(
   if (dropped.length === 0) return object;
 
   const without = (paths: Set<string>): Resource => {
-    const value = (object as Resource)[part];
-    const rest = filtered(value, fieldsOf(last, part)!, (path) => !paths.has(path), part);
+    const rest = filtered(object[part], fieldsOf(last, part)!, (path) => !paths.has(path), part);
     return { ...object, [part]: rest };
   };
   const versions = [...new Set(entries.map(({ apiVersion }) => apiVersion!))].filter(

@@ -9,7 +9,7 @@ import { type CustomResource, versionsOf } from "../custom-resource.ts";
  * same in each run.
  * @param examples objects with an `apiVersion`, which are also varied. They are needed for the
  *   patterns and CEL rules that generated values do not keep.
- * @throws Error with the smallest object for which the conversions fail
+ * @throws Error with an object for which the conversions fail
  */
 export async function checkConversions<T extends KubeObject>(
   of: CustomResource<T>,

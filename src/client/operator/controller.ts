@@ -29,7 +29,7 @@ import { forgottenFieldsOf } from "./forgotten-fields.ts";
 import { checkNotStandIn } from "./layout.ts";
 import type { ControllerMetrics, ReconcileResult } from "./metrics.ts";
 import { missingPermissionOf } from "./permissions.ts";
-import { RetiredVersions } from "./retired-versions.ts";
+import { retiredVersionsRemover } from "./retired-versions.ts";
 import { migrateStorage } from "./storage-migration.ts";
 import { Watchdog } from "./watchdog.ts";
 
@@ -94,7 +94,7 @@ export class Controller<T extends KubeObject> {
   readonly #events: EventRecorder;
   readonly #queue: WorkQueue;
   readonly #watchdog: Watchdog;
-  readonly #retiredVersions: RetiredVersions;
+  readonly #removeRetiredVersions: ReturnType<typeof retiredVersionsRemover> | undefined;
   /** The last Event about each object that is failing. */
   readonly #failures = new Map<string, { message: string; at: number }>();
   #hasSynced = false;
@@ -132,10 +132,13 @@ export class Controller<T extends KubeObject> {
       timeout: operator.reconcileTimeout,
       onTimeout: () => options.metrics?.timedOut(),
     });
-    this.#retiredVersions = new RetiredVersions(client, of, () => {
-      for (const object of this.#objects.lister.list())
-        if (this.#retiredVersions.concerns(object)) this.#queue.add(keyOf(object));
-    });
+    // Only the manifests' own CRD is known to have just the versions of its definition.
+    if (options.installation && versionsOf(of).length > 0)
+      this.#removeRetiredVersions = retiredVersionsRemover(
+        client,
+        of,
+        (operator.owns ?? []).map((owned) => [owned, this.#informerFor(owned)]),
+      );
   }
 
   get problem(): string | undefined {
@@ -160,13 +163,14 @@ export class Controller<T extends KubeObject> {
     await using informers = this.#informers;
     this.#watch();
     using _dependents = this.#shareDependents();
-    using _versions = this.#retiredVersions;
     informers.start();
     const aborted = whenAborted(signal);
     await Promise.race([informers.synced(), aborted]);
     this.#hasSynced = true;
     if (!signal.aborted) this.#queue.start();
-    await Promise.all([aborted, this.#migrateStorage()]);
+    // A request in flight must not delay the release of the Lease.
+    void this.#migrateStorage();
+    await aborted;
     const finished = this.#queue.stop();
     // After a lost Lease, the process must exit before another replica leads. And without its
     // cluster, a reconcile may never finish.
@@ -231,10 +235,7 @@ export class Controller<T extends KubeObject> {
         this.#failures.delete(keyOf(object));
       },
     });
-    for (const owned of owns) {
-      this.#watchRelated(owned, (object) => controllerKeysOf(object, of));
-      this.#retiredVersions.addDependents(owned, this.#informerFor(owned));
-    }
+    for (const owned of owns) this.#watchRelated(owned, (object) => controllerKeysOf(object, of));
     for (const { of: other, wakes, ...limits } of watches)
       this.#watchRelated({ ...limits, ...other }, (object) =>
         keysOfWoken(wakes(object, this.#objects.lister)),
@@ -243,7 +244,12 @@ export class Controller<T extends KubeObject> {
 
   #reportForgottenFields(object: Stored<T>): void {
     const { of } = this.#operator;
-    const message = forgottenFieldsOf(of, object);
+    let message: string | undefined;
+    try {
+      message = forgottenFieldsOf(of, object);
+    } catch {
+      // A conversion that fails is reported when it is asked for.
+    }
     if (!message) return;
     this.#log.warn(message, { kind: of.kind });
     const note = message.slice(0, MAX_EVENT_LENGTH);
@@ -309,8 +315,7 @@ export class Controller<T extends KubeObject> {
     if (!object || this.#leading.aborted) return;
     try {
       if (versionsOf(this.#operator.of).length > 1) checkNotStandIn(object);
-      if (this.#retiredVersions.concerns(object))
-        object = await this.#retiredVersions.migrate(object);
+      if (this.#removeRetiredVersions) object = await this.#removeRetiredVersions(object);
       const outcome = await this.#reconcileOrFinalize(key, object);
       this.#failures.delete(key);
       const delay = outcome?.requeueAfter;

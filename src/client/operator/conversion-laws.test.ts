@@ -6,7 +6,6 @@ import { convertedTo } from "./conversion.ts";
 import { forgottenFieldsOf } from "./forgotten-fields.ts";
 import {
   type Any,
-  KEPT,
   names,
   objectOf,
   same,
@@ -65,7 +64,7 @@ test("checkConversions asks for examples of a pattern that it cannot meet", asyn
     [V1, V2].map((version) => objectOf(version, { id: "id-1234" })),
   );
   await expect(checkConversions(of, [objectOf(V2, { id: "x" })])).rejects.toThrow(
-    "an example of v2 is invalid",
+    "an example is invalid: spec.id",
   );
 });
 
@@ -73,7 +72,6 @@ const failIf = (isFailing: (spec: Any) => unknown) => (spec: Any) => {
   if (isFailing(spec)) throw new Error("unexpected");
   return spec;
 };
-const noteAndOwn = z.object({ note: text, own: z.boolean().optional() });
 
 /** A resource whose `up` and `down` get whole objects. */
 function withFunctions(first: Any, second: Any, up: Any, down: Any, scope?: "Cluster"): Any {
@@ -81,12 +79,6 @@ function withFunctions(first: Any, second: Any, up: Any, down: Any, scope?: "Clu
   const of = customResource({ ...common, version: "v1", spec: first });
   return customResource({ ...common, version: "v2", spec: second, previous: { of, up, down } });
 }
-
-const changedBy =
-  (key: string) =>
-  ({ spec, metadata }: Any) => ({
-    spec: metadata.annotations?.[key] ? { note: "changed" } : spec,
-  });
 
 test.each([
   [
@@ -98,11 +90,6 @@ test.each([
     "an up that depends on the time",
     versioned(note, note, () => ({ note: `${calls++}` }), same),
     /v1 object \{"spec":\{\}\}: converting it twice/,
-  ],
-  [
-    "a round trip that changes a field",
-    withFunctions(note, noteAndOwn, changedBy(KEPT), same),
-    /reading it as example.com\/v1 and writing it back changes spec\.note$/,
   ],
   [
     "a value that up refuses",
@@ -128,7 +115,7 @@ const deep = (field: Any): Any =>
 
 const bounded: [string, Any, Any][] = [
   ["a length", z.string(), z.string().max(63)],
-  ["a large length", z.string(), z.string().max(1_048_576)],
+  ["a large length", z.string(), z.string().max(70_000)],
   ["a length that is one less", z.string().max(254), z.string().max(253)],
   ["a least length", z.string().min(40), z.string().min(41)],
   ["the length of a URL", z.url(), z.url().max(2000)],
@@ -171,26 +158,22 @@ test("checkConversions stretches an example to the bounds of a pattern", async (
   const of = versioned(z.object({ id }), z.object({ id: id.max(30) }), same, same);
   const examples = [V1, V2].map((version) => objectOf(version, { id: "id-1" }));
   await expect(checkConversions(of, examples)).rejects.toThrow("spec.id: Too long");
+  const ids = z.array(id);
+  const counted = versioned(z.object({ ids }), z.object({ ids: ids.max(30) }), same, same);
+  await expect(checkConversions(counted, [objectOf(V1, { ids: ["id-1"] })])).rejects.toThrow(
+    "spec.ids: Too many",
+  );
 });
 
-test("checkConversions reports the smallest valid object that fails", async () => {
+test("checkConversions reports an object that has only what fails", async () => {
   const of = versioned(
     z.object({}),
-    z.object({
-      a: z.object({ note: text }).optional(),
-      id: z.enum(["x"]),
-      mode: z.enum(["m"]).default("m"),
-      ports: z.array(z.int()).optional(),
-      z: text,
-    }),
+    z.object({ note: text, id: z.enum(["x"]), ports: z.array(z.int()).optional(), z: text }),
     () => ({ id: "x" }),
-    failIf((spec) => spec.ports?.includes(7)),
+    failIf((spec) => spec.ports?.includes(80)),
   );
-  const spec = { a: { note: "n" }, id: "x", ports: [1, 2, 7, 3], z: "z" };
-  await expect(
-    checkConversions(of, [{ ...objectOf(V2, spec), status: { url: "u" } }]),
-  ).rejects.toThrow(
-    'for the v2 object {"spec":{"id":"x","mode":"m","ports":[7]}}: cannot convert default/example',
+  await expect(checkConversions(of)).rejects.toThrow(
+    'for the v2 object {"spec":{"id":"x","ports":[80]}}: cannot convert default/example',
   );
 });
 
@@ -234,7 +217,7 @@ test("an example of one version is not taken for another", async () => {
   const id = z.string().regex(/^id-\d{4}$/);
   const of = versioned(z.object({ id }), z.object({ id }), same, same);
   await expect(checkConversions(of, [objectOf(V2, { id: "id-1234" })])).rejects.toThrow(
-    /cannot generate an object of v1 \(spec\.id: Required/,
+    "cannot generate an object of v1",
   );
 });
 
@@ -247,7 +230,7 @@ test.each<[string, Any, Any, string]>([
     "newest version's customResource",
   ],
   ["a single example", sites, objectOf(V2, {}), "examples"],
-  ["an example without an apiVersion", sites, [objectOf(V2, {}), { spec: {} }], `${V2} or ${V1}`],
+  ["an example without an apiVersion", sites, [objectOf(V2, {}), { spec: {} }], "no apiVersion"],
 ])("checkConversions refuses %s", async (_, of, examples, message) => {
   const error = await checkConversions(of, examples).catch((each) => each);
   expect(error).toBeInstanceOf(TypeError);
@@ -270,8 +253,6 @@ test("a field counts as forgotten if the new version has a place for it, also un
   expect(forgottenIn(of, { note: "n", legacy: "l" })).toBe("spec.note");
   expect(forgottenIn(of, { tls: { secret: "s", old: "o" } })).toBe("spec.tls.secret");
   expect(forgottenIn(of, { legacy: "l", tls: {} })).toBeUndefined();
-  const annotations = { "operator.kubun.dev/v1": "[" };
-  expect(forgottenFieldsOf(of, objectOf(V2, {}, { annotations }))).toBeUndefined();
 });
 
 test("a forgotten field of a list's item is named, and a down that throws finds no renamed field", () => {

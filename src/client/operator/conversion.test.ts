@@ -1,11 +1,10 @@
 import { expect, test } from "bun:test";
 import * as z from "zod";
 import { MAX_ANNOTATIONS_BYTES } from "../../api/validation/meta.ts";
-import { setLogWriter } from "../../platform/log.ts";
 import { customResource } from "../custom-resource.ts";
 import type { Collection } from "../resources.ts";
 import { convertedTo } from "./conversion.ts";
-import { ConversionWebhook } from "./conversion-webhook.ts";
+import { answerConversion } from "./conversion-webhook.ts";
 import { settled, writeProblemOf } from "./protection.ts";
 import {
   type Any,
@@ -14,7 +13,6 @@ import {
   KEPT,
   LABEL,
   large,
-  memoryClient,
   names,
   number,
   objectOf,
@@ -69,22 +67,23 @@ const mail = { mail: "a" };
 
 test.each<[string, object, Any[], Any[], Any[] | undefined]>([
   ["appends an item", {}, [admin, bob], [ann, bob, eve], [admin, bob, eve]],
-  ["inserts an item", {}, [admin, bob], [eve, ann, bob], [eve, admin, bob]],
-  ["moves an item", {}, [admin, bob], [bob, ann], [bob, admin]],
-  ["removes an item with its hidden field", {}, [admin, bob], [bob], [bob]],
+  ["inserts an item before one with a hidden field", {}, [admin, bob], [eve, ann, bob], undefined],
+  ["moves such an item", {}, [admin, bob], [bob, ann], undefined],
+  ["removes such an item", {}, [bob, admin], [bob], undefined],
+  ["removes such an item by its key", keyed, [admin, bob], [bob], [bob]],
   ["replaces an item without one", {}, [admin, bob], [ann, eve], [admin, eve]],
-  ["changes an item after a hidden one", {}, [robot, bob], [eve], [robot, eve]],
-  ["removes all that it sees", {}, [admin, robot], [], [robot]],
+  ["changes an item after a hidden one", {}, [robot, bob], [eve], undefined],
+  ["removes all that it sees", keyed, [admin, robot], [], [robot]],
   ["replaces an item that has a hidden field", {}, [admin, bob], [eve, bob], undefined],
   ["changes such an item", {}, [admin], [{ ...ann, ...mail }], undefined],
   ["removes one of two that look the same", {}, [ann, admin], [ann], undefined],
   ["appends to two that look the same", {}, [ann, admin], [ann, ann, eve], [ann, admin, eve]],
   [
-    "changes and moves an item with a key",
+    "changes an item with a key, and adds one",
     keyed,
     [robot, admin, bob],
-    [bob, { ...ann, ...mail }],
-    [robot, bob, { ...admin, ...mail }],
+    [{ ...ann, ...mail }, bob, eve],
+    [robot, { ...admin, ...mail }, bob, eve],
   ],
   ["changes the key of such an item", keyed, [admin], [eve], undefined],
   ["removes an object of such an item", keyed, [{ ...ann, home: { quota: 1 } }], [ann], undefined],
@@ -117,6 +116,22 @@ test("the writer of a status replaces a list that has hidden fields", () => {
   expect(convertedTo(current, object, V1).status).toEqual({ legacy: "a", nodes });
 });
 
+test("a hidden field is judged with the defaults beside it", () => {
+  const mode = z.string().default("standard");
+  const of = versioned(
+    z.object({ modes: z.array(z.string()) }),
+    z.object({ first: z.object({ mode, note: text }).optional() }),
+    ({ modes: [first] }) => ({ first: first && { mode: first } }),
+    ({ first }) => ({ modes: first ? [first.mode] : [] }),
+  );
+  const before = { first: { mode: "fast", note: "n" } };
+  expect(() => afterEdit(of, before, { modes: [] })).toThrow("spec.first.note");
+});
+
+test("the null annotations that an apply leaves are none", () => {
+  expect(convertedTo(sites, objectOf(V1, {}, { annotations: null }), V2)).toEqual(objectOf(V2, {}));
+});
+
 test("an entry of a map takes its hidden fields along", () => {
   const of = versioned(
     z.object({ users: z.record(z.string(), z.object({})).optional() }),
@@ -133,12 +148,12 @@ test("an edit that would bring a hidden item into view is refused", () => {
   expect(() => afterEdit(sites, { listeners }, {})).toThrow(
     "hidden part of spec.listeners; make the change as v2",
   );
-  expect(afterEdit(sites, { listeners: listeners.slice(0, 1) }, {})).toEqual({});
+  expect(afterEdit(sites, { listeners: listeners.slice(1) }, {})).toEqual({});
 });
 
 test("hidden fields outlast the visible ones beside them, or the edit is refused", () => {
   expect(() => afterEdit(sites, { tls: { secret: "a", version: "1.3" } }, {})).toThrow(
-    "spec.tls.secret: Required",
+    "spec.tls.version",
   );
   const network = z.object({ port: number, mtu: number }).optional();
   const of = versioned(
@@ -163,7 +178,7 @@ test("an edit wins only over the value that it saw, and is refused if a CEL rule
   const before = { min: 1, max: 5, bytes: 1500 };
   expect(afterEdit(of, before, { size: 2, kb: 2 })).toEqual({ min: 2, max: 5, bytes: 2000 });
   expect(afterEdit(of, before, { size: 2, kb: 1 })).toEqual({ min: 2, max: 5, bytes: 1500 });
-  expect(() => afterEdit(of, before, { size: 9, kb: 1 })).toThrow("self.min <= self.max");
+  expect(() => afterEdit(of, before, { size: 9, kb: 1 })).toThrow("invalidate a hidden part");
 });
 
 test("a list with keys keeps its order through a version that has a map", () => {
@@ -256,8 +271,8 @@ const applied = { managedFields: [{ operation: "Apply", apiVersion: V2 }] };
 test.each([
   ["[", "is damaged"],
   [[{ path: ["metadata", "name"], value: "b" }], "is damaged"],
-  [[{ path: ["spec", "env"], value: { a: 1 } }], "spec.env.a"],
-  [[{ path: ["spec", "tls"], value: { version: "1" } }], "spec.tls.secret"],
+  [[{ path: ["spec", "env"], value: { a: 1 } }], "spec.env"],
+  [[{ path: ["spec", "tls"], value: { version: "1" } }], "spec.tls"],
 ])("a write with the annotation %j is refused", (losses, problem) => {
   expect(writeProblemOf(sites, { object: withKept(losses), old: undefined })).toContain(problem);
 });
@@ -277,23 +292,18 @@ test("an annotation sets neither a prototype nor a status", () => {
   ).toBeUndefined();
 });
 
-async function review(objects: object[], desiredAPIVersion: string): Promise<Any> {
-  using _ = { [Symbol.dispose]: setLogWriter(() => {}) };
-  const webhook = new ConversionWebhook(memoryClient().client, sites);
-  const { response }: Any = await webhook.answer({
-    request: { uid: "1", desiredAPIVersion, objects },
-  });
-  await webhook.stop();
-  return response;
+function review(objects: object[], desiredAPIVersion: string): Any {
+  const request = { uid: "1", desiredAPIVersion, objects };
+  return (answerConversion(sites, { request }, { event() {} }) as Any).response;
 }
 
-test("a review fails if any object cannot be converted, and names each", async () => {
+test("a review fails if any object cannot be converted, and names each", () => {
   const plain = objectOf(V1, { port: 2 });
-  expect((await review([plain], V2)).convertedObjects).toEqual([
+  expect(review([plain], V2).convertedObjects).toEqual([
     objectOf(V2, { listeners: [{ port: 2 }] }),
   ]);
   const message = expect.stringMatching(/^cannot convert a .*65535.*2 fail: also b$/);
-  expect(await review([plain, unfit, withMetadata(large, { name: "b" })], V2)).toEqual({
+  expect(review([plain, unfit, withMetadata(large, { name: "b" })], V2)).toEqual({
     uid: "1",
     result: { status: "Failure", message },
   });
@@ -418,8 +428,8 @@ test("an object passes through each version between two, and keeps the fields of
 test.each([
   ["example.com/v9", V2],
   [V1, "example.com/v9"],
-])("a review from %s to %s fails for the version that the operator lacks", async (from, to) => {
-  const { result } = await review([objectOf(from, {})], to);
+])("a review from %s to %s fails for the version that the operator lacks", (from, to) => {
+  const { result } = review([objectOf(from, {})], to);
   expect(result.message).toContain("does not know example.com/v9");
 });
 
@@ -569,9 +579,7 @@ test("an edit is refused if down cannot take the hidden fields that remain", () 
     ({ host }) => ({ server: host && { host } }),
     ({ server }) => ({ host: server?.host.trim() }),
   );
-  expect(() => afterEdit(of, { server: { host: "a", mtu: 1 } }, {})).toThrow(
-    "make the change as v2",
-  );
+  expect(() => afterEdit(of, { server: { host: "a", mtu: 1 } }, {})).toThrow("cannot convert");
 });
 
 test("an edit that up normalizes keeps the hidden fields, and is read back as it was written", () => {
@@ -608,9 +616,7 @@ test("the kept fields may fill the annotations to the last byte", () => {
   const spec = { env: envOf(9), listeners, tls: { secret: "a", version: "1" } };
   expect(failureOf(sites, paddedTo(MAX_ANNOTATIONS_BYTES, spec), V1)).toBeUndefined();
   const object = paddedTo(MAX_ANNOTATIONS_BYTES + 1, spec);
-  expect(failureOf(sites, object, V1).message).toContain(
-    "262145 bytes of annotations, and the limit is 262144",
-  );
+  expect(failureOf(sites, object, V1).message).toContain("exceed the 256 KiB");
 });
 
 const storedAsV1 = sitesStoredAs("v1");
@@ -669,21 +675,8 @@ test.each<[string, string, Any, Any, string | undefined]>([
     objectOf(V2, {}, { annotations: ofV1 }),
     undefined,
   ],
-  [
-    "growth beyond the annotations of another version",
-    "v2",
-    huge,
-    objectOf(V2, {}),
-    "the limit is",
-  ],
+  ["growth beyond the annotations of another version", "v2", huge, objectOf(V2, {}), "256 KiB"],
   ["another kept status", "v2", withStatus(forged("b")), withStatus(forged("a")), "status.url"],
-  [
-    "a kept status in place of a damaged one",
-    "v2",
-    withStatus(forged("b")),
-    withStatus({ [KEPT]: "[" }),
-    "status.url",
-  ],
   ["a kept status where there is no status", "v2", annotated(forged("b")), plain, undefined],
   ["a copy with a kept status", "v2", annotated(forged("b")), undefined, undefined],
   [

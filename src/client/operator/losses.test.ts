@@ -1,17 +1,9 @@
 import { expect, test } from "bun:test";
 import type { Version } from "../custom-resource.ts";
-import {
-  annotationFor,
-  isKeyOf,
-  type Loss,
-  lossesOf,
-  savedLosses,
-  setValueAt,
-  valueAt,
-} from "./losses.ts";
+import { type Loss, lossesOf, savedLosses, setValueAt, valueAt, withLosses } from "./losses.ts";
 
 const KEY = "operator.kubun.dev/v2";
-const v2: Version = { name: "v2", schema: {} };
+const v2: Version = { name: "v2", apiVersion: "a/v2", schema: {}, served: true, storage: true };
 
 test.each<[string, unknown, unknown, Loss[]]>([
   ["nothing", { a: [1] }, { a: [1] }, []],
@@ -57,31 +49,22 @@ test.each<[string, object, string[], unknown, object]>([
   expect(root).toStrictEqual(result);
 });
 
-test("a path leads through the own fields of objects only", () => {
-  for (const path of [["toString"], ["list", "0"], ["text", "length"], ["absent", "a"]])
+test("a path leads through the own fields only", () => {
+  for (const path of [["toString"], ["text", "length"], ["absent", "a"]])
     expect(valueAt({ list: [1], text: "a" }, path)).toBeUndefined();
 });
 
-test("the keys of a version are not those of one whose name begins alike", () => {
+test("a conversion replaces the annotations of its two versions, and keeps those that begin alike", () => {
   const keys = [KEY, `${KEY}.x`, `${KEY}beta1`, `${KEY}0.x`, "example.com/v2"];
-  expect(keys.filter((key) => isKeyOf(key, v2))).toEqual([KEY, `${KEY}.x`]);
+  const before = Object.fromEntries(keys.map((key) => [key, ""]));
+  expect(Object.keys(withLosses(before, [], v2, v2)!)).toEqual(keys.slice(2));
 });
 
-const losses: Loss[] = [
-  { path: ["spec", "added"] },
-  { path: ["spec", "net"], value: { a: 2n ** 60n + 1n, b: [1], c: null, d: "x" }, isDropped: true },
-  { path: ["status", "on"], value: false },
-];
-
-test("losses are read back exactly", () => {
-  expect(savedLosses(annotationFor(losses, v2), v2)).toEqual(losses);
-  expect(annotationFor([], v2)).toEqual({});
-});
-
-test("an annotation does not depend on the order of fields, or have a value for an added one", () => {
-  const annotationOf = (value: unknown) => annotationFor(lossesOf(value, 1, ["spec"]), v2);
-  expect(annotationOf({ a: 1, b: 2 })).toEqual(annotationOf({ b: 2, a: 1 }));
-  expect(annotationOf(undefined)).toEqual({ [KEY]: '[{"path":["spec"]}]' });
+test("a loss is read exactly", () => {
+  const text = '[{"isDropped":true,"path":["spec","a"],"value":1152921504606846977}]';
+  expect(savedLosses({ [KEY]: text }, v2)).toEqual([
+    { path: ["spec", "a"], value: 2n ** 60n + 1n, isDropped: true },
+  ]);
 });
 
 const pathOfDepth = (depth: number): string[] => Array(depth).fill("spec");
@@ -97,12 +80,12 @@ test.each([
   expect(() => savedLosses({ [KEY]: JSON.stringify(value) }, v2)).toThrow(`${KEY} is damaged`);
 });
 
-test("of the annotations for single fields, those that are damaged or foreign are ignored", () => {
+test("the annotations of 0.10.0 are read last, and the empty ones of 0.11.0 are ignored", () => {
   const loss = { path: pathOfDepth(100), value: 1 };
   const annotations = {
     [`${KEY}.a`]: JSON.stringify(loss),
-    [`${KEY}.b`]: "{",
-    [`${KEY}.c`]: '{"path":["metadata"]}',
+    [`${KEY}.b`]: "",
+    [`${KEY}.witnesses`]: `${KEY}.b`,
     [`${KEY}beta1.a`]: '{"path":["spec"]}',
     [KEY]: '[{"path":["status"]}]',
   };

@@ -1,14 +1,13 @@
 // The fields that a round trip through another version changes, and the annotation that keeps them.
 import { parseJson } from "../../api/codec/exact.ts";
-import { deepEqual, isObject, setKey } from "../../api/equal.ts";
-import type { Json } from "../../api/structural/fields.ts";
-import { identityOf } from "../../api/structural/lists.ts";
+import { deepEqual, isComposite, isObject, setKey } from "../../api/equal.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { Version } from "../custom-resource.ts";
 import { KEY_PREFIX } from "./layout.ts";
 
 const MAX_DEPTH = 100;
 
-type Annotations = Readonly<Record<string, string>>;
+type Annotations = Record<string, string>;
 
 /** A field that a round trip changes. Without a value, the round trip adds it. */
 export interface Loss {
@@ -21,10 +20,9 @@ export interface Loss {
 }
 
 export const memberOf = (value: unknown, name: string): unknown =>
-  isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
+  isComposite(value) && Object.hasOwn(value, name) ? value[name] : undefined;
 
-export const valueAt = (root: unknown, path: readonly string[]): unknown =>
-  path.reduce(memberOf, root);
+export const valueAt = (root: unknown, path: string[]): unknown => path.reduce(memberOf, root);
 
 /** Sets or removes a field, and creates its parents. Does nothing below what is no object. */
 export function setValueAt(root: unknown, [name, ...rest]: string[], value: unknown): void {
@@ -39,7 +37,7 @@ export function setValueAt(root: unknown, [name, ...rest]: string[], value: unkn
 export function lossesOf(value: unknown, became: unknown, path: string[] = []): Loss[] {
   if (deepEqual(value, became)) return [];
   if (value === undefined) return [{ path }];
-  if (became === undefined) return [{ path, value, isDropped: true }];
+  if (became === undefined) return [{ isDropped: true, path, value }];
   if (!isObject(value) || !isObject(became)) return [{ path, value }];
   return Object.keys({ ...value, ...became })
     .sort()
@@ -47,44 +45,34 @@ export function lossesOf(value: unknown, became: unknown, path: string[] = []): 
 }
 
 /** Stored objects can have further annotations of a version, whose keys have a suffix. */
-export const isKeyOf = (key: string, { name }: Version): boolean =>
+const isKeyOf = (key: string, { name }: Version): boolean =>
   `${key}.`.startsWith(`${KEY_PREFIX}${name}.`);
 
-/** Its text does not depend on the order of fields. */
-export const annotationFor = (losses: Loss[], { name }: Version): Annotations =>
-  losses.length > 0 ? { [KEY_PREFIX + name]: identityOf(losses as unknown as Json) } : {};
+const isLoss = ({ path }: Loss): boolean =>
+  /^(spec|status)$/.test(path[0]!) &&
+  path.length <= MAX_DEPTH &&
+  path.every((name) => typeof name === "string");
 
-function isLoss(loss: unknown): loss is Loss {
-  const path = memberOf(loss, "path");
-  return (
-    Array.isArray(path) &&
-    path.length <= MAX_DEPTH &&
-    path.every((name) => typeof name === "string") &&
-    (path[0] === "spec" || path[0] === "status")
-  );
-}
-
-function parsed(text: string): unknown {
-  try {
-    return parseJson(text);
-  } catch {
-    // Users can edit an annotation. The caller refuses or ignores what is no loss.
-    return undefined;
-  }
-}
-
-/**
- * The fields of this version that the annotations keep.
- * @throws Error if they cannot be read
- */
+/** @throws Error if a user has damaged the annotation */
 export function savedLosses(annotations: Annotations = {}, version: Version): Loss[] {
-  const key = KEY_PREFIX + version.name;
-  const losses = parsed(annotations[key] ?? "[]");
-  if (!Array.isArray(losses) || !losses.every(isLoss))
+  // Operators of kubun 0.10 have stored one for each field, and those of 0.11 some without data.
+  const keys = Object.keys(annotations).filter((key) => isKeyOf(key, version));
+  return keys.sort().flatMap((key) => {
+    const text = annotations[key]!;
+    if (text === "" || text.startsWith(KEY_PREFIX)) return [];
+    try {
+      const losses = [parseJson(text)].flat() as Loss[];
+      if (losses.every(isLoss)) return losses;
+    } catch {
+      // It is no JSON, or has no paths.
+    }
     throw new Error(`the annotation ${key} is damaged: undo the edit, or remove it`);
-  // An operator of kubun 0.10 has stored an annotation for each field.
-  const single = Object.entries(annotations)
-    .filter(([name, text]) => text !== "" && name.startsWith(`${key}.`))
-    .map(([, text]) => parsed(text));
-  return [...losses, ...single.filter(isLoss)];
+  });
+}
+
+/** The annotations after a conversion, which has restored the fields of `to`. Undefined for none. */
+export function withLosses(before: Annotations, losses: Loss[], from: Version, to: Version) {
+  const all = Object.entries(before).filter(([key]) => !isKeyOf(key, to) && !isKeyOf(key, from));
+  if (losses.length > 0) all.push([KEY_PREFIX + from.name, stringifyJson(losses)]);
+  return all.length > 0 ? Object.fromEntries(all) : undefined;
 }

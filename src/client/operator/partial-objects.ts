@@ -7,10 +7,10 @@ import { itemsOf } from "../../api/structural/fields.ts";
 import { type Content, mapped, type Schema } from "./schema-fit.ts";
 
 /** Server-side apply leaves a null in place of an object or list that it has emptied. */
-export const withEmptied = (content: Content, root: Schema): Content =>
+export const withEmptied = <T extends Content>(content: T, root: Schema): T =>
   mapped(content, root, (value, { nullable, type = "" } = {}) =>
     value === null && !nullable ? ({ object: {}, array: [] }[type] ?? null) : value,
-  ) as Content;
+  );
 
 /** A value of the schema's type. The two variants differ in each field. */
 function probe(schema: Schema = {}, variant: 0 | 1): unknown {
@@ -30,7 +30,7 @@ const completed = (content: Content, root: Schema, variant: 0 | 1): Content =>
       .filter(([name]) => value[name] === undefined)
       .map(([name, field]) => [name, probe(field, variant)]);
     return { ...value, ...Object.fromEntries(missing) };
-  }) as Content;
+  });
 
 function commonPart(a: unknown, b: unknown): unknown {
   if (deepEqual(a, b)) return a;

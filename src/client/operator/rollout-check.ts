@@ -7,6 +7,7 @@ import { logger } from "../../platform/log.ts";
 import { environmentVariable } from "../../platform/process-info.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { wait } from "../../platform/time/clock.ts";
+import { withTimeout } from "../../platform/time/wait.ts";
 import type { Client } from "../client.ts";
 import { versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
@@ -22,7 +23,8 @@ import {
   STAND_IN_LABEL,
   WEBHOOKS_ONLY_VARIABLE,
 } from "./layout.ts";
-import { failureOf } from "./protection.ts";
+import { throughVersions } from "./protection.ts";
+import { HiddenPartError } from "./restore.ts";
 
 const RETRY_PERIOD = 2000;
 /** Between the reports of a ready pod about the objects that it cannot convert. */
@@ -173,29 +175,36 @@ export class RolloutCheck implements Disposable {
     const target = { ...of, version, namespace: of.namespaced ? namespace : undefined };
     let next: string | undefined;
     do {
-      const page = await this.#inTime(
+      const page = await withTimeout(
         this.#client.transport.list(target, { limit: PAGE_SIZE, continue: next }),
+        LIST_TIMEOUT,
+        () => new Error("a list of the stored objects has timed out"),
+        this.#client.environment.clock,
       );
       for (const item of page.items) {
         // A pod of kubun 0.11 has made this of an object in another list. It stores only deleted ones.
         const { labels, deletionTimestamp } = item.metadata;
         if (labels?.[STAND_IN_LABEL] && !deletionTimestamp) continue;
-        const failure = failureOf(of, { ...item, apiVersion: `${of.group}/${version}` }, false);
-        if (failure) failures.set(keyOf(item), failure.message);
+        const failure = await this.#failureOf({ ...item, apiVersion: `${of.group}/${version}` });
+        if (failure) failures.set(keyOf(item), failure);
       }
       next = page.metadata.continue;
     } while (next);
   }
 
-  async #inTime<T>(list: Promise<T>): Promise<T> {
-    const done = new AbortController();
-    const late = wait(this.#client.environment.clock, LIST_TIMEOUT, done.signal).then(() => {
-      throw new Error("a list of the stored objects has timed out");
-    });
-    try {
-      return await Promise.race([list, late]);
-    } finally {
-      done.abort();
-    }
+  async #failureOf(object: KubeObject): Promise<string | undefined> {
+    const { of } = this.#operator;
+    const asWrite = throughVersions(of, object);
+    if (!(asWrite instanceof Error)) return undefined;
+    // An earlier operator has stored an edit beside its annotation. While it runs, it merges the two
+    // in a write that needs a conversion.
+    const { name = "", namespace } = object.metadata;
+    for (const { name: version, served } of versionsOf(of))
+      if (served && asWrite.cause instanceof HiddenPartError)
+        await this.#client.transport
+          .patch({ ...of, version, name, namespace }, "merge", {})
+          .catch(() => undefined);
+    const asRead = throughVersions(of, object, false);
+    return asRead instanceof Error ? asRead.message : undefined;
   }
 }

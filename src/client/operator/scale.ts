@@ -10,10 +10,11 @@ import { builtin, type Collection } from "../resources.ts";
 import { kindOfHook } from "./callers.ts";
 import { builtinKindOf } from "./layout.ts";
 import { setValueAt } from "./losses.ts";
+import type { Resource } from "./schema-fit.ts";
 
 export interface Write {
-  object: KubeObject;
-  old: KubeObject | undefined;
+  object: Resource;
+  old: Resource | undefined;
 }
 
 async function replicasPathOf({ transport }: Client, of: Collection): Promise<string[]> {

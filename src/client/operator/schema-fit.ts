@@ -1,98 +1,83 @@
-// What the API server does with an object's spec and status. It does not validate the result of a
-// conversion, so the operator must.
-import { copy, isObject } from "../../api/equal.ts";
+// What the API server does with an object's spec and status, and other work with their schema.
+import { isComposite } from "../../api/equal.ts";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../api/gen/apiextensions/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
 import { checkSchema } from "../../api/structural/check.ts";
-import {
-  dropNulls,
-  fieldSchemaOf,
-  fillDefaults,
-  itemsOf,
-  type Json,
-  prune,
-} from "../../api/structural/fields.ts";
+import * as fields from "../../api/structural/fields.ts";
 import { checkLists, identityOf } from "../../api/structural/lists.ts";
 import { type CelRuleTree, checkRules, compileRules } from "../../api/structural/rules.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { kubernetesVersions } from "../../api/version.ts";
 
 export type Schema = JSONSchemaProps | undefined;
-
 /** The parts of an object that `up` and `down` convert. */
-export interface Content {
-  spec?: unknown;
-  status?: unknown;
-}
+export type Content = { spec?: unknown; status?: unknown };
+export type Resource = KubeObject & Content;
+type Change = (value: unknown, schema: Schema) => unknown;
 
+const MISSING = /^Required|have at least/;
 const gates = new FeatureGates({}, kubernetesVersions.at(-1)!);
 const rulesBySchema = new WeakMap<JSONSchemaProps, CelRuleTree | undefined>();
 
+export const schemaAt = (root: Schema, path: string[]): Schema =>
+  path.reduce((schema, name) => fields.fieldSchemaOf(schema, name) ?? fields.itemsOf(schema), root);
+
 /**
- * What JSON makes of a value, except that BigInts stay. Fields are sorted, because a conversion must
- * not depend on the order in which an API server sends them.
+ * A copy in which `change` has replaced each value, from the innermost. Fields are sorted, because a
+ * conversion must not depend on the order in which an API server sends them.
  */
-export function asJson(value: unknown): unknown {
+export function mapped<T>(value: T, schema: Schema, change: Change): T {
+  if (!isComposite(value) || value instanceof Date) return change(value, schema) as T;
+  const inner = (name: string): unknown => mapped(value[name], schemaAt(schema, [name]), change);
+  const names = Object.keys(value).filter((name) => value[name] !== undefined);
+  if (Array.isArray(value)) return change(names.map(inner), schema) as T;
+  return change(Object.fromEntries(names.sort().map((name) => [name, inner(name)])), schema) as T;
+}
+
+/** What JSON makes of a value, except that BigInts stay. */
+function asJson(value: unknown): unknown {
   if (value instanceof Date) return value.toJSON();
-  if (typeof value === "number" && !Number.isFinite(value)) return null;
-  if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map((item) => asJson(item) ?? null);
-  const members = Object.entries(value).filter(([, member]) => member !== undefined);
-  members.sort(([a], [b]) => (a < b ? -1 : 1));
-  return Object.fromEntries(members.map(([name, member]) => [name, asJson(member)]));
+  return typeof value === "number" && !Number.isFinite(value) ? null : value;
 }
 
 /** A copy without the fields that the schema lacks. */
-export function pruned({ spec, status }: Content, schema: JSONSchemaProps): Content {
-  const content = asJson({ spec, status }) as Json;
-  prune(content, schema);
-  dropNulls(content, schema);
+export function pruned({ spec, status }: Content, schema: Schema, addsDefaults = false): Content {
+  const content = mapped({ spec, status }, schema, asJson) as fields.Json;
+  fields.prune(content, schema);
+  fields.dropNulls(content, schema);
+  if (addsDefaults) fields.fillDefaults(content, schema);
   return content as Content;
 }
 
-export function withDefaults(content: Content, schema: JSONSchemaProps): Content {
-  const result = copy(content);
-  fillDefaults(result as Json, schema);
-  return result;
-}
-
-/** A copy in which `change` has replaced each value, from the innermost. */
-export function mapped(
-  value: unknown,
-  schema: Schema,
-  change: (value: unknown, schema: Schema) => unknown,
-): unknown {
-  if (Array.isArray(value))
-    return change(
-      value.map((item) => mapped(item, itemsOf(schema), change)),
-      schema,
-    );
-  if (!isObject(value)) return change(value, schema);
-  const members = Object.entries(value).map(([name, member]) => [
-    name,
-    mapped(member, fieldSchemaOf(schema, name), change),
-  ]);
-  return change(Object.fromEntries(members), schema);
-}
+/** A list or map that is filtered to nothing says the same as none. */
+export const meaningOf = (content: Content, root: Schema): Content =>
+  mapped(content, root, (value, schema) => {
+    const isEmpty = isComposite(value) && Object.keys(value).length === 0;
+    return isEmpty && (Array.isArray(value) || schema?.additionalProperties) ? undefined : value;
+  });
 
 /** What tells an item from the others of its list: the values of its keys, or else all of it. */
 export const itemIdOf = (item: unknown, keys: string[] | undefined): string =>
-  identityOf((keys?.map((key) => Object(item)[key] ?? null) ?? item) as Json);
+  identityOf((keys?.map((key) => Object(item)[key] ?? null) ?? item) as fields.Json);
 
 /**
  * Why the API server would refuse to create an object with this content.
- * @param isPartial whether fields and items may be missing
+ * @param isPartial whether the spec may lack fields and items, as a status always may
  */
 export function problemsOf(content: Content, schema: JSONSchemaProps, isPartial = false): string[] {
-  const value = content as Json;
+  const { spec = {}, status } = content as Record<string, fields.Json | undefined>;
   const errors = new Errors(gates);
-  checkSchema(value, schema, errors);
-  if (!isPartial) checkLists(value, schema, errors);
-  let found = errors.list;
-  if (isPartial) found = found.filter(({ message }) => !/^Required|have at least/.test(message));
-  else if (found.length === 0) {
+  checkSchema(status === undefined ? { spec } : { spec, status }, schema, errors);
+  if (!isPartial) checkLists({ spec }, schema, errors);
+  const mayLack = (field: string): boolean => isPartial || field.startsWith("status");
+  const found = errors.list.filter((e) => !(mayLack(e.field) && MISSING.test(e.message)));
+  if (!isPartial && found.length === 0) {
     const rules = rulesBySchema.getOrInsertComputed(schema, () => compileRules(schema, true));
-    if (rules) found = [...checkRules(value, rules, undefined, gates).errors];
+    if (rules) found.push(...checkRules({ spec }, rules, undefined, gates).errors);
   }
   return found.map(({ field, message }) => `${field}: ${message}`);
 }
+
+export const fits = (spec: unknown, schema: JSONSchemaProps): boolean =>
+  problemsOf({ spec }, { type: "object", properties: { spec: schema } }, true).length === 0;

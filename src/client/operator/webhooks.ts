@@ -4,8 +4,8 @@ import { environmentVariable } from "../../platform/process-info.ts";
 import { warnOnce } from "../check-arguments.ts";
 import type { Client } from "../client.ts";
 import { versionsOf } from "../custom-resource.ts";
+import { EventRecorder } from "../events.ts";
 import type { Installation, Webhook } from "../installation.ts";
-import type { ConversionWebhook } from "./conversion-webhook.ts";
 import { isPlain, type Operator } from "./definition.ts";
 import {
   hooksOf,
@@ -54,15 +54,15 @@ export function addWebhooks(
       );
     return undefined;
   }
-  let conversion: ConversionWebhook | undefined;
+  const { name: component, transport, environment } = client;
+  const events = new EventRecorder(transport, { component, clock: environment.clock });
   const versions = versionsOf(operator.of).map(({ name }) => name);
   const added = hooks.map((hook) => {
     const path = pathOf(operator, hook);
     const answer: Webhook = async (review) => {
       if (hook === "convert") {
-        const { ConversionWebhook } = await import("./conversion-webhook.ts");
-        conversion ??= new ConversionWebhook(client, operator.of);
-        return await measure(path, () => conversion!.answer(review));
+        const { answerConversion } = await import("./conversion-webhook.ts");
+        return await measure(path, async () => answerConversion(operator.of, review, events));
       }
       const { admissionWebhook } = await import("./admission.ts");
       return await measure(path, () => admissionWebhook(client, operator, hook)(review));
@@ -73,7 +73,7 @@ export function addWebhooks(
   return {
     [Symbol.dispose]() {
       for (const webhook of added) installation.webhooks.delete(webhook);
-      void conversion?.stop();
+      void events.stop();
     },
   };
 }

@@ -279,7 +279,7 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
   const edited = [{ name: "eve" }, readers[1]];
   expect(await specOf(V2)).toEqual({ text: "Hello", copies: 1, readers: edited });
   const large = { text: "Large", readers: [{ name: "ann", note: "x".repeat(300_000) }] };
-  await expect(apply("v2", "large", large, "new")).rejects.toThrow("the limit is 262144");
+  await expect(apply("v2", "large", large, "new")).rejects.toThrow("256 KiB");
 
   for (const kind of [V1, V2])
     await expect(kubectl("scale", kind, "hi", "--replicas=4")).rejects.toThrow("must be odd");
@@ -296,7 +296,7 @@ async function liveWithKubectl(platform: Platform): Promise<void> {
   await patch(V2, { text: "Upgraded" });
   await expectText("Upgraded");
   expect(await specOf(V2)).toEqual({ text: "Upgraded", copies: 3, readers: edited });
-  await expect(apply("v2", "large", large, "new")).rejects.toThrow("the limit is 262144");
+  await expect(apply("v2", "large", large, "new")).rejects.toThrow("256 KiB");
 
   // An apply removes a field that v1 lacks, although the object has a manager of v1.
   await apply(
