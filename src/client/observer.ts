@@ -21,7 +21,7 @@ export interface ObserverApi {
 }
 
 /** Milliseconds for each answer, so that a node that is down delays nothing for long. */
-export const DETAIL_TIMEOUT = 2000;
+export const DETAIL_TIMEOUT = 5000;
 const MAX_NODES = 20;
 const MAX_JOBS = 10;
 /** A pod changes a few times between the request for its deletion and its removal. */

@@ -14,12 +14,6 @@ export interface BackendReport {
   readonly cause?: string | undefined;
 }
 
-/** Whether a backend has not answered a connection attempt at all, as when a policy drops it. */
-export const isConnectTimeout = (cause: string): boolean => cause.includes("connection within");
-
-/** Part of a cause that names the policy. */
-export const BLOCKED_BY_POLICY = "network policies block";
-
 export function formatBackendReport({ service, address, cause }: BackendReport): string {
   const backend = `Service ${service}${address ? ` at ${address}` : ""}`;
   return cause === undefined ? `Reached ${backend} again` : `Failed to reach ${backend}: ${cause}`;

@@ -33,6 +33,15 @@ export async function socketsOf(pid: number): Promise<ListeningSocket[]> {
   return sockets;
 }
 
+/** By PID. Each read walks the kernel's whole table, so requests that come together share it. */
+const reads = new Map<number, Promise<ListeningSocket[]>>();
+
+function sharedSocketsOf(pid: number): Promise<ListeningSocket[]> {
+  const read = reads.get(pid) ?? socketsOf(pid).finally(() => reads.delete(pid));
+  reads.set(pid, read);
+  return read;
+}
+
 export async function socketsOfPods(
   ctx: PodContext,
   pods: readonly core.Pod[],
@@ -42,7 +51,7 @@ export async function socketsOfPods(
   for (const pod of pods) {
     if (namespace && pod.metadata.namespace !== namespace) continue;
     const pid = await networkProcessOf(ctx, pod);
-    const sockets = pid && (await socketsOf(pid).catch(() => undefined));
+    const sockets = pid && (await sharedSocketsOf(pid).catch(() => undefined));
     if (sockets) found[pod.metadata.uid!] = sockets;
   }
   return found;

@@ -94,6 +94,25 @@ describe("a pod", () => {
     expect(told(app("a", podSpec(), stopped))).toEqual(["in progress"]);
   });
 
+  test("that its probe keeps killing has failed until it is ready, also if Events are dropped", () => {
+    const lastState = { terminated: { ...exit(960, 990).terminated, exitCode: 137 } };
+    const killed = (isReady: boolean) => [
+      ...app(
+        "a",
+        probed,
+        podStatus({ ...runningSince(991), ready: isReady, restartCount: 3, lastState }),
+      ),
+      event("Pod a-0/c", "Unhealthy", "Liveness probe failed: connection refused", 800),
+    ];
+    expect(told(killed(false), { sockets: {} })).toEqual([
+      "failed",
+      "Container c exited with code 137 (SIGKILL) and was restarted 3 times",
+      "Liveness probe failed: connection refused",
+      "The ports on which the pod listens could not be read",
+    ]);
+    expect(told(killed(true))[0]).toBe("in progress");
+  });
+
   test("that is killed for its deletion has not failed", () => {
     const status = { ...podStatus({ state: exit(1, 990) }), phase: "Failed" };
     const pod = object(

@@ -15,7 +15,7 @@ import {
   withCauses,
 } from "./explanation.ts";
 import { controllerOf, type Observations } from "./observations.ts";
-import { describeSockets, isOpen } from "./ports.ts";
+import { describeSockets, isOpen, withUnreadPorts } from "./ports.ts";
 
 /** A PVC has no condition for this. Without an Event, or while it waits for a pod, it is no cause. */
 export function explainClaim(
@@ -95,7 +95,7 @@ function failureFacts(
   observed: Observations,
   pod: core.Pod,
   container: core.Container,
-  { state = {}, lastState, ready }: core.ContainerStatus,
+  { state = {}, lastState, ready, restartCount }: core.ContainerStatus,
   { description, log }: ContainerFailure,
 ): Fact[] {
   const text = `Container ${container.name} ${description}`;
@@ -106,27 +106,36 @@ function failureFacts(
     .filter(({ involvedObject }) => involvedObject.fieldPath === fieldPath);
   const exit = log === "previous" ? lastState?.terminated : state.terminated;
   const isUnready = state.running !== undefined && !ready;
-  const holds = (event: core.Event): boolean =>
+  // The kubelet soon sends only one Event of a pod in five minutes, so one may precede the last run.
+  const unreadySince = condition(pod, "ContainersReady")?.lastTransitionTime;
+  const wasStopped = exit?.reason !== "OOMKilled" && [0, 137, 143].includes(exit?.exitCode ?? 1);
+  const holds = (event: core.Event): boolean => {
     // These two repeat the container's status.
-    !/^(BackOff|Failed)$/.test(event.reason ?? "") &&
-    ((isUnready && isSeenSince(event, state.running?.startedAt)) ||
-      // A readiness probe restarts nothing.
-      (!!exit && isSeenSince(event, exit.startedAt) && !event.message?.startsWith("Readiness")));
+    if (event.reason === "BackOff" || event.reason === "Failed") return false;
+    const times = [state.running?.startedAt, unreadySince];
+    if (isUnready && times.some((time) => time && isSeenSince(event, time))) return true;
+    // A readiness probe restarts nothing.
+    if (!exit || event.message?.startsWith("Readiness")) return false;
+    return wasStopped || isSeenSince(event, exit.startedAt);
+  };
   // The kubelet's Event can precede its status by a whole sync.
-  const isCrashLoop =
+  const isBackingOff =
     state.waiting?.reason === "CrashLoopBackOff" ||
     (!state.running &&
       warnings.some((event) => event.reason === "BackOff" && isSeenSince(event, exit?.finishedAt)));
+  // A crash loop lasts through the next run, until the container is ready.
+  const isCrashLoop = isBackingOff || (exit !== undefined && !ready && restartCount > 1);
+  const held = newestOfEach(warnings.filter(holds));
   return [
     {
       reason: exit ? "Exited" : "NotReady",
-      text: [`${text}${isCrashLoop ? " (CrashLoopBackOff)" : ""}`, exit?.message]
+      text: [`${text}${isBackingOff ? " (CrashLoopBackOff)" : ""}`, exit?.message]
         .filter(Boolean)
         .join(": "),
       isFailure: isCrashLoop,
       log: { container: container.name, previous: log === "previous" },
     },
-    ...newestOfEach(warnings.filter(holds)),
+    ...withUnreadPorts(observed.snapshot, state.running && pod, held),
     ...(state.running ? probePortFacts(observed, pod, container) : []),
   ];
 }

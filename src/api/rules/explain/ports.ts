@@ -1,6 +1,8 @@
 // Compares the ports on which a pod listens with one that is asked for.
 import type * as core from "../../gen/core/v1.ts";
 import type { ListeningSocket } from "../listening-sockets.ts";
+import type { Fact } from "./explanation.ts";
+import type { Snapshot } from "./observations.ts";
 
 export interface AskedPort {
   readonly port: number;
@@ -31,4 +33,17 @@ export function describeSockets(
   if (pod.spec.hostNetwork) return "does not listen there";
   const ports = [...new Set(same.map(({ port }) => port))].sort((a, b) => a - b);
   return ports.length > 0 ? `listens only on ${ports.join(", ")}` : "listens on no port";
+}
+
+/** Only its ports say why a pod has refused a connection, so it matters if they are unknown. */
+export function withUnreadPorts(
+  { sockets }: Snapshot,
+  pod: core.Pod | undefined,
+  facts: readonly Fact[],
+): Fact[] {
+  const isUnread = sockets && pod && !sockets[pod.metadata.uid!];
+  const text = "The ports on which the pod listens could not be read";
+  return isUnread && facts.some(({ report }) => report?.includes("connection refused"))
+    ? [...facts, { reason: "PortsUnknown", text }]
+    : [...facts];
 }

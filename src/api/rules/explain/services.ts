@@ -11,7 +11,7 @@ import { labelSelectorAsSelector } from "../selectors.ts";
 import { GATEWAY_SERVICE_LABEL } from "../well-known.ts";
 import { type Explanation, explanationOf, type Fact } from "./explanation.ts";
 import { ENDPOINT_SLICE, keyOf, type Observations, routeKinds } from "./observations.ts";
-import { type AskedPort, describeSockets, isOpen } from "./ports.ts";
+import { type AskedPort, describeSockets, isOpen, withUnreadPorts } from "./ports.ts";
 
 /** They lead to components, which need not be pods. */
 const componentServices: readonly string[] = [
@@ -136,7 +136,8 @@ function requestFacts(observed: Observations, service: core.Service, ready: Endp
     const isRetried =
       isRefused && ready.some((each) => each.portName === endpoint?.portName && listens(each));
     const text = `The Ingress proxy's last request${address ? ` to ${address}` : ""} failed`;
-    return [{ reason: BACKEND_UNREACHABLE, text, report: cause, isFailure: !isRetried }];
+    const fact = { reason: BACKEND_UNREACHABLE, text, report: cause, isFailure: !isRetried };
+    return withUnreadPorts(observed.snapshot, endpoint?.pod, [fact]);
   }
   return [];
 }

@@ -1,5 +1,4 @@
 // Finds the network policy or firewall that keeps the gateway's pod from a backend.
-import { BLOCKED_BY_POLICY } from "../../../api/rules/backend-events.ts";
 import { GATEWAY_POD_NAMESPACE, gatewayPodName } from "../../../api/rules/gateway-pod.ts";
 import { FIREWALL_DOUBT } from "../../../api/rules/node-firewall.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
@@ -44,6 +43,6 @@ export class GatewayPolicies {
     const { allowed, unknown, egress, ingress } = await reachability(this.#transport, connection);
     if (unknown?.startsWith(FIREWALL_DOUBT)) return unknown;
     if (allowed || unknown) return undefined;
-    return `${BLOCKED_BY_POLICY} the pod ${from.namespace}/${from.name} (egress: ${egress}; ingress: ${ingress})`;
+    return `network policies block the pod ${from.namespace}/${from.name} (egress: ${egress}; ingress: ${ingress})`;
   }
 }
