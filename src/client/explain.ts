@@ -2,7 +2,11 @@
 import type { KubeObject } from "../api/object.ts";
 import { apiVersion } from "../api/object.ts";
 import { explain } from "../api/rules/explain/explain.ts";
-import { type Explanation, withDistinctCauses } from "../api/rules/explain/explanation.ts";
+import {
+  type Explanation,
+  LAST_LINES,
+  withDistinctCauses,
+} from "../api/rules/explain/explanation.ts";
 import { templatePaths } from "../api/rules/references/objects.ts";
 import { isForbidden, isNotFound } from "../api/status.ts";
 import { DETAIL_TIMEOUT, Observer } from "./observer.ts";
@@ -30,7 +34,6 @@ const ofRequests: readonly resources.Collection[] = [
   ),
 ];
 
-const LAST_LINES = 12;
 const MAX_LOGS = 20;
 
 export interface ExplainOptions {

@@ -3,6 +3,9 @@ import type * as core from "../../gen/core/v1.ts";
 import type { KubeObject } from "../../object.ts";
 import { type ObjectRef, refOf } from "../references/objects.ts";
 
+/** How many lines of a log are shown. An error's message stands above its stack trace. */
+export const LAST_LINES = 30;
+
 export interface Fact {
   /** One word, such as the reason of an Event or of a condition. */
   readonly reason: string;

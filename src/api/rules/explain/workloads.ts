@@ -79,7 +79,9 @@ export function explainWorkload(
   const pods = podsOf(observed, current);
   const causes = explainPods(observed, pods.filter(isActive));
   if (!shortfall)
-    return causes.length > 0 ? explanationOf(workload, "rolled out", [], causes) : undefined;
+    return causes.length > 0
+      ? explanationOf(workload, "a pod has restarted or is not ready", [], causes)
+      : undefined;
 
   const { spec, status } = workload as apps.Deployment & apps.DaemonSet;
   const wanted = spec.replicas ?? status?.desiredNumberScheduled ?? 0;

@@ -9,6 +9,7 @@ import {
   type Explanation,
   type Fact,
   hasFailed,
+  LAST_LINES,
   sentenceOf,
 } from "../../../api/rules/explain/explanation.ts";
 import type { Observations } from "../../../api/rules/explain/observations.ts";
@@ -21,8 +22,6 @@ import { LogLines } from "../ui/log-lines.tsx";
 import { Badge, ObjectLink } from "../ui/parts.tsx";
 import { linkTo, withQuery } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
-
-const LAST_LINES = 12;
 
 function LastLines({ pod, fact }: { pod: core.Pod; fact: Fact }) {
   const { container, previous } = fact.log!;
