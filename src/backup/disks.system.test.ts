@@ -101,6 +101,24 @@ test.skipIf(lacks("root", "mkfs.xfs", "/dev/loop-control"))(
   },
 );
 
+test.skipIf(lacks("root", "mkfs.btrfs", "chattr", "/dev/loop-control"))(
+  "on btrfs, a file that cannot be cloned is the only one that is read during the pause",
+  async () => {
+    await using held = new AsyncDisposableStack();
+    const disk = await mounted(
+      held,
+      "truncate -s 300M $0.img; mkfs.btrfs -q $0.img; mount -o loop $0.img $0; touch $0/a; chattr +C $0/a",
+    );
+    const grow = (a: number, b: number): void => {
+      fs.appendFileSync(join(disk, "a"), randomBytes(a));
+      fs.appendFileSync(join(disk, "b"), randomBytes(b));
+    };
+    grow(MIB, MIB);
+    const { checks } = countChecks(disk, () => grow(1, 1));
+    expect(countChecks(disk, () => grow(1, 16 * MIB)).checks).toBe(checks);
+  },
+);
+
 test.skipIf(lacks("root"))(
   "on an overlay, the pause reads no unchanged file, and misses no write to a mapped page",
   async () => {

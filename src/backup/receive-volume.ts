@@ -1,6 +1,6 @@
 // Gives a node a volume. Its directory appears only once all its data is on the disk.
 import { existsSync, mkdirSync, renameSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { RESTORED_VOLUMES_DIR } from "../cluster/model/layout.ts";
 import { type NodeHome, volumesDirOf } from "../cluster/model/node-layout.ts";
 import { errorCode } from "../platform/errors.ts";
@@ -14,13 +14,9 @@ import { syncFileSystem, TreeWriter } from "./write-tree.ts";
 
 export interface Destination {
   directory: string;
-  /** Set if the node has the directory. Its data then moves to `setAsidePath` with this name. */
+  /** Set if the node has the directory. Its data then gets this name, beside it. */
   asideName?: string | undefined;
 }
-
-/** It is hidden, so that no backup takes it for a volume. */
-export const setAsidePath = (volumesDir: string, name: string): string =>
-  join(volumesDir, ".set-aside", name);
 
 /** Reads a directory as the volume that `receiveVolume` expects. */
 export async function* partsOfVolume(from: string, directory: string): AsyncGenerator<BackupPart> {
@@ -37,12 +33,8 @@ export async function* partsOfVolume(from: string, directory: string): AsyncGene
  */
 async function put(home: NodeHome, { directory, asideName }: Destination, from: string) {
   const path = join(volumesDirOf(home), directory);
-  const aside = asideName && setAsidePath(volumesDirOf(home), asideName);
-  if (aside && !existsSync(aside)) {
-    mkdirSync(dirname(aside), { recursive: true, mode: 0o700 });
-    renameSync(path, aside);
-    syncDirectory(dirname(aside));
-  }
+  const aside = asideName && join(volumesDirOf(home), asideName);
+  if (aside && !existsSync(aside)) renameSync(path, aside);
   if (!existsSync(path)) renameSync(from, path);
   else if (!aside) throw new Error(`${path} exists`);
   syncDirectory(volumesDirOf(home));
@@ -57,7 +49,8 @@ export async function receiveVolume(
 ): Promise<string[]> {
   const { directory, asideName = directory } = to;
   for (const name of [directory, asideName])
-    if (!/^\w[^/]*$/.test(name)) throw new Error(`invalid volume ${JSON.stringify(name)}`);
+    if (!/^(\.set-aside-)?\w[^/]*$/.test(name))
+      throw new Error(`invalid volume ${JSON.stringify(name)}`);
   makePrivateDirectory(volumesDirOf(home));
   const temporary = join(volumesDirOf(home), `.incoming-${directory.slice(0, 64)}`);
   await removeTree(temporary);

@@ -30,7 +30,7 @@ import { editAll } from "./encryption.ts";
 import { markingMissingData, relocatingVolumes } from "./missing.ts";
 import { jsonOf } from "./renumber.ts";
 import { sameMachineSettings } from "./same-machine.ts";
-import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
+import { detached, refersToStorage } from "./separate.ts";
 import { keepApart } from "./separation.ts";
 import type { BackupHeader } from "./state.ts";
 
@@ -120,10 +120,8 @@ export async function restoredObjects(
 ): Promise<StoredObject[]> {
   const prefix = storePrefixOf(cluster);
   const provisioners = await ownProvisioners(cluster);
-  const detach = (object: StoredObject): StoredObject => {
-    const retained = retainSharedData([object], prefix, provisioners);
-    return disconnectMachines(retained, prefix, nodeName(cluster, 0))[0]!;
-  };
+  const detach = (object: StoredObject): StoredObject =>
+    detached(object, prefix, nodeName(cluster, 0), provisioners);
   const kept = all.filter((object) => !isControlPlaneKey(relativeKeyOf(object, prefix)));
   const isAffected = (path: string): boolean =>
     refersToStorage(path) || path.startsWith("minions/");

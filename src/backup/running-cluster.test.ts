@@ -230,8 +230,8 @@ describe("a restored volume", () => {
       write(`${volumes}/pvc-a/table`, written);
       const from = temporary();
       write(`${from}/table`, "restored");
-      await running.addVolume(node, { directory: "pvc-a", asideName: "pvc-a-1" }, from);
-      expect([read("pvc-a"), read(".set-aside/pvc-a-1")]).toEqual([kept!, "newer"]);
+      await running.addVolume(node, { directory: "pvc-a", asideName: ".set-aside-a" }, from);
+      expect([read("pvc-a"), read(".set-aside-a")]).toEqual([kept!, "newer"]);
     }
   });
 

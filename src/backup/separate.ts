@@ -65,25 +65,6 @@ const retainedSnapshot = (content: SnapshotContent): SnapshotContent | undefined
 export const refersToStorage = (path: string): boolean =>
   path.startsWith("persistentvolumes/") || SNAPSHOT_CONTENT.test(path);
 
-/**
- * Retains volumes and snapshots outside the data directory. The original still uses them, so they
- * must outlive the copy's PVCs.
- */
-export function retainSharedData(
-  objects: readonly StoredObject[],
-  prefix: string,
-  provisioners: readonly string[],
-): StoredObject[] {
-  return objects.map((object) => {
-    const path = relativeKeyOf(object, prefix);
-    if (!refersToStorage(path)) return object;
-    if (SNAPSHOT_CONTENT.test(path)) return editStoredObject(object, retainedSnapshot);
-    return editStoredObject<core.PersistentVolume>(object, (volume) =>
-      retainedVolume(volume, provisioners),
-    );
-  });
-}
-
 function withoutAddresses(node: core.Node): core.Node | undefined {
   const { [MACHINE_ADDRESS_ANNOTATION]: address, ...annotations } = node.metadata.annotations ?? {};
   if (address === undefined) return undefined;
@@ -104,20 +85,22 @@ function withoutAddresses(node: core.Node): core.Node | undefined {
 }
 
 /**
- * Removes the addresses from the Nodes of other machines. Otherwise, the copy's `kubectl exec` and
- * pod traffic would reach the original cluster's containers. A kubelet that later connects to the
- * copy reports its addresses again.
+ * Retains the volumes and snapshots outside the data directory, which the original still uses.
+ * The Nodes of other machines lose their addresses until their kubelets connect to the copy, or its
+ * `kubectl exec` and pod traffic would reach the original's containers.
  */
-export function disconnectMachines(
-  objects: readonly StoredObject[],
+export function detached(
+  object: StoredObject,
   prefix: string,
   ownNode: string,
-): StoredObject[] {
-  const isOtherNode = (path: string): boolean =>
-    path.startsWith("minions/") && path !== `minions/${ownNode}`;
-  return objects.map((object) =>
-    isOtherNode(relativeKeyOf(object, prefix))
-      ? editStoredObject(object, withoutAddresses)
-      : object,
-  );
+  provisioners: readonly string[],
+): StoredObject {
+  const path = relativeKeyOf(object, prefix);
+  if (SNAPSHOT_CONTENT.test(path)) return editStoredObject(object, retainedSnapshot);
+  if (refersToStorage(path))
+    return editStoredObject<core.PersistentVolume>(object, (pv) =>
+      retainedVolume(pv, provisioners),
+    );
+  const isOtherNode = path.startsWith("minions/") && path !== `minions/${ownNode}`;
+  return isOtherNode ? editStoredObject(object, withoutAddresses) : object;
 }

@@ -19,7 +19,7 @@ import { Survey } from "../inventory.ts";
 import { markingMissingData, noteWaitingVolumes, relocatingVolumes } from "../missing.ts";
 import { checkNotDeleted } from "../read-state.ts";
 import { findSources } from "../read-volumes.ts";
-import { disconnectMachines, retainSharedData } from "../separate.ts";
+import { detached } from "../separate.ts";
 import { keepApart } from "../separation.ts";
 import { asFirstMachine, createCluster } from "../write-state.ts";
 import { withoutIdentity } from "./identity.ts";
@@ -137,13 +137,10 @@ export async function cloneCluster(
     const ownNodes = new Set(
       nodeHomes(source, original).map(({ index }) => nodeName(original, index)),
     );
-    const disconnected = disconnectMachines(
-      asFirstMachine(original, snapshot.objects),
-      prefix,
-      nodeName(original, 0),
-    );
+    const provisioners = await ownProvisioners(cluster);
     const cloned = withoutIdentity(
-      retainSharedData(disconnected, prefix, await ownProvisioners(cluster))
+      asFirstMachine(original, snapshot.objects)
+        .map((object) => detached(object, prefix, nodeName(original, 0), provisioners))
         .map(markingMissingData(dir, cluster))
         .map(relocatingVolumes(dir, cluster, true)),
       prefix,

@@ -13,7 +13,6 @@ import { tryReadDir } from "../../cluster/model/state-dir.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
 import { hostnameOf, withPathIn } from "../provisioned.ts";
-import { setAsidePath } from "../receive-volume.ts";
 import type { RunningCluster } from "../running-cluster.ts";
 import { volumeDirsIn } from "../volume-sources.ts";
 import { onNode, placeVolume, usersOf } from "./placement.ts";
@@ -70,10 +69,11 @@ async function deliver(running: RunningCluster, name: string, report: (line: str
     const placed = withPathIn(onNode(volume, node), dir);
     const moves = !live || hostnameOf(live) !== hostnameOf(placed);
     if (moves) writeDurable(moveFile, JSON.stringify(placed));
+    // The directory is hidden, so that no backup takes it for a volume.
     const hasNewer = names.includes(name) && existsSync(from);
     const { setAside } = planDelivery(running, name, {
       node: nodeName,
-      setAside: hasNewer ? setAsidePath(dir, `${name}-${Date.now()}`) : undefined,
+      setAside: hasNewer ? join(dir, `.set-aside-${name}-${Date.now()}`) : undefined,
     });
     if (existsSync(from) && (setAside || !names.includes(name))) {
       const to = { directory: name, asideName: setAside && basename(setAside) };

@@ -137,7 +137,7 @@ test("no workload is created while a network policy is refused", async () => {
 
 test.each([
   ["its version", ["v1"], /unknown field "spec.size"/],
-  ["the stored version", ["v2", "v1"], /lost \.spec\.size/],
+  ["the stored version", ["v2", "v1"], /dropped \.spec\.size/],
 ])("a field that %s no longer has is a failure", async (_, names, message) => {
   const group = `${names[0]}.example.com`;
   const versionWith = (name: string, field: string, storage = true) => {

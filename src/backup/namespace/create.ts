@@ -59,15 +59,16 @@ export class Creator {
   }
 
   /**
+   * @param namespace undefined leaves it as it is
    * @param groups from `inCreationOrder`
    * @param named those of them that the user has named
    */
   async createAll(
-    namespace: KubeObject,
+    namespace: KubeObject | undefined,
     groups: readonly KubeObject[][],
     named: readonly KubeObject[] = [],
   ): Promise<void> {
-    await this.#create(namespace);
+    if (namespace) await this.#create(namespace);
     const left = new Set(groups.flat());
     const createLeft = (): Promise<boolean> => this.#createLeft(groups, left);
     await pollUntil(createLeft, { interval: 1000, timeout: RETRY_TIMEOUT });
@@ -80,7 +81,8 @@ export class Creator {
       );
     // Owners come last, and what was asked for after them, so that a repeat knows them as its own.
     for (const group of groups) await finish(group.filter((object) => !named.includes(object)));
-    for (const last of [named, [namespace]]) if (this.failures.size === 0) await finish(last);
+    for (const last of [named, namespace ? [namespace] : []])
+      if (this.failures.size === 0) await finish(last);
   }
 
   /** Takes the objects from `left` that need no other attempt. Returns whether to stop trying. */
@@ -143,11 +145,10 @@ export class Creator {
     if (!isUnfinished(live)) return await this.#leave(saved, target);
     this.restored.add(saved);
     if (saved.kind === "CustomResourceDefinition") await this.#waitUntilServed(saved);
-    // Strict validation does not see what the conversion to the stored version drops.
-    const content = { ...saved, metadata: null, status: null };
-    const lost = definition && options === STRICT ? lostFields(content, live) : [];
-    if (lost.length > 0)
-      throw new NotRestorable(`it has lost ${lost.join(", ")}: fix its CRD, and delete it`);
+    // Strict validation does not see what a feature gate or the stored version's schema drops.
+    const content = { ...forCreation(saved), metadata: null, status: null };
+    const lost = options === STRICT ? lostFields(content, live).join(", ") : "";
+    if (lost) throw new NotRestorable(`this cluster has dropped ${lost}: fix that, and delete it`);
     const status = statusFor(saved, live, definition !== undefined);
     // An operator may have written a newer status since an interrupted run.
     if (status && (isNew || saved.kind === "Job" || !("status" in live)))

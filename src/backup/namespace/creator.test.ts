@@ -331,7 +331,7 @@ test.each<[string, string, object | undefined, object]>([
   const api = new Api(true);
   const { name } = targetOf(title);
   const metadata = { name, labels: { "kubun.dev/restoring": "true" } };
-  await api.add(title, { metadata, spec: { template: {} } });
+  await api.add(title, { metadata, spec: { template: {}, suspend: true } });
   if (status) await api.patch({ ...targetOf(title), subresource: "status" }, "merge", { status });
   await api.restore(saved(title, { spec: { template: {} }, status: { succeeded: 1 } }));
   expect(await api.find(title)).toMatchObject({ status: expected });

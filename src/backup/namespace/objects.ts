@@ -178,11 +178,11 @@ export function formsOf(object: KubeObject): KubeObject[] {
   }));
 }
 
-/** The paths of the fields that only `saved` has. */
+/** The paths of the values that only `saved` has. The API may leave out empty ones. */
 export function lostFields(saved: unknown, live: unknown, path = ""): string[] {
-  if (live === undefined && saved !== null) return [path];
-  if (!isComposite(saved) || !isComposite(live)) return [];
-  return Object.keys(saved).flatMap((key) => lostFields(saved[key], live[key], `${path}.${key}`));
+  if (!isComposite(saved)) return saved && live === undefined ? [path] : [];
+  const fields = isComposite(live) ? live : {};
+  return Object.keys(saved).flatMap((key) => lostFields(saved[key], fields[key], `${path}.${key}`));
 }
 
 function jobStatus({ status = {} }: batch.Job): batch.JobStatus {

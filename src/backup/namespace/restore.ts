@@ -145,7 +145,8 @@ function checkMissing({ named, missing }: Selection, plans: readonly VolumePlan[
 async function create(
   running: RunningCluster,
   creator: Creator,
-  { saved, pathOf }: Unpacked,
+  { pathOf }: Unpacked,
+  namespace: KubeObject | undefined,
   { chosen, named }: Selection,
   plans: readonly VolumePlan[],
   note: (line: string) => void,
@@ -156,7 +157,7 @@ async function create(
     claim.spec.volumeName = undefined;
     note(`The PVC ${claim.metadata.name} gets a new, empty volume.`);
   }
-  await creator.createAll(saved.namespace, inCreationOrder(chosen), named);
+  await creator.createAll(namespace, inCreationOrder(chosen), named);
   const expected = plans
     .filter(({ obstacle, claim }) => !obstacle && !creator.failures.has(claim))
     .filter(({ decision }) => decision !== "no data" && decision !== "superseded");
@@ -250,7 +251,11 @@ export async function restoreNamespace(
   result.images = await importLackedImages(staging, lacked);
   if (deliveries.length > 0) syncFileSystem(dirname(staging));
   const creator = new Creator(live, saved.definitions, note);
-  result.problems.push(...(await create(running, creator, unpacked, selection, plans, note)));
+  // Named objects do not finish a namespace that has begun to come back whole.
+  const liveMark = namespace?.metadata.labels?.[UNFINISHED_LABEL] ?? "true";
+  const isLeft = liveMark !== "true" && !options.all && options.objects.length > 0;
+  const own = isLeft ? undefined : saved.namespace;
+  result.problems.push(...(await create(running, creator, unpacked, own, selection, plans, note)));
   result.objects = [...newVolumes, ...Array.from(creator.restored, nameOf)];
   return { ...result, existing: creator.existing.size };
 }

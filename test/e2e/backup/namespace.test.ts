@@ -138,6 +138,7 @@ EOF`);
       });
       await host.sh("kubectl delete validatingadmissionpolicybinding hold");
       await until("no policy", async () => (await host.run(probe)).code === 0);
+      await host.sh("kubun restore shop.backup -n team deploy/web");
       await host.sh("kubun restore shop.backup --namespace team");
 
       expect(await askDatabase(host)).toBe(data);

@@ -238,7 +238,7 @@ export class RunningSequence {
     const hasNewer = (await this.#objects()).has("statefulset/db-two");
     if (hasNewer) await this.#write("two");
     this.log.push("restore the cluster");
-    await first.sh(`kubun down --name shop --purge --grace-period 0; rm -r settings
+    await first.sh(`kubun down --name shop --purge --grace-period 0; rm -rf settings
       kubun restore shop.backup --name shop`);
     const up = ["kubun", "up", "--name", "shop", "--detach"];
     const { code, stderr } = await first.run(up);
@@ -258,6 +258,8 @@ export class RunningSequence {
     const [, path] = /(\S+) on node two/.exec(await status()) ?? [];
     if (hasNewer && (!path || (await this.#worker.sh(`cat ${path}/table`)) !== newer))
       this.#broken("newer data is not set aside and named", await status());
+    // Now the worker has a volume to damage.
+    if (!hasNewer) await this.#restoreCluster();
   }
 
   /** Restores the namespace into a second cluster of the first machine. */

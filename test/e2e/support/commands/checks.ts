@@ -1,5 +1,7 @@
 // What has to be true after every step.
 import assert from "node:assert/strict";
+import { existsSync, readdirSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import type * as coordination from "../../../../src/api/gen/coordination/v1.ts";
 import type * as core from "../../../../src/api/gen/core/v1.ts";
 import type { ClusterStatus } from "../../../../src/cluster/processes/status-socket.ts";
@@ -19,6 +21,26 @@ export const recordOf = ({
   dir,
 }: Place): { pid?: number; server?: string; namespaces?: { holder: { pid: number } } } =>
   JSON.parse(machine.read(`${dir}/cluster.json`) ?? "{}");
+
+/** A machine that moves to a restored cluster gets the backup's data, and sets its own aside. */
+export async function awaitRestoredVolumes(model: Model): Promise<void> {
+  for (const part of model.parts.filter(({ cluster }) => cluster.generation > 0))
+    for (const [file, text] of part.role === "first" ? [] : part.files) {
+      const volume = basename(dirname(file));
+      const servers = part.isRunning && !part.fate ? model.serversOf(part.cluster) : [];
+      for (const { machine, dir } of servers)
+        await eventually(() => {
+          const waits = existsSync(machine.path(`${dir}/restored-volumes/${volume}`));
+          assert(!waits, `${volume} does not reach ${where(part)}`);
+        });
+      const parent = `${part.dir}/node/volumes`;
+      const read = (name: string): string => part.machine.read(`${parent}/${name}/data`) ?? "";
+      const isSetAside = readdirSync(part.machine.path(parent)).some(
+        (name) => name.startsWith(`.set-aside-${volume}`) && read(name) === text,
+      );
+      if (isSetAside) part.files.set(file, read(volume));
+    }
+}
 
 export function checkVolumeData(model: Model): void {
   const own = model.parts.flatMap(({ machine, dir, files }) =>

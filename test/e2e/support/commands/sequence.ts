@@ -9,6 +9,7 @@ import { TestNetwork } from "../hosts.ts";
 import { root } from "../tools.ts";
 import { where } from "./api.ts";
 import {
+  awaitRestoredVolumes,
   checkClusters,
   checkKubectl,
   checkList,
@@ -130,6 +131,7 @@ export class Sequence implements World {
     );
     for (const part of [target, witness])
       if (part && (hasChanged || step.hasFailed)) await checkStatus(model, part);
+    await awaitRestoredVolumes(model);
     await writeEverywhere(model);
     // Every member has then applied the writes, so that a recovery may lose none.
     if (this.#machines.size > 1) await checkClusters(model);
