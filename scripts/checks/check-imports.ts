@@ -12,7 +12,7 @@ import { join, resolve } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { bunApi, denoApi } from "./bun-api.ts";
 import type { Edges } from "./cycles.ts";
-import { importCycles, imports, withoutUpwardTypes } from "./imports.ts";
+import { importCycles, imports } from "./imports.ts";
 import { isTest, layerViolations, misplacedCode, packageOf } from "./layers.ts";
 import { nonWebApis } from "./web-imports.ts";
 
@@ -86,7 +86,7 @@ function devDependencyUses(sources: ReadonlyMap<string, string>): string[] {
 const webEntryPoints: readonly string[] = ["src/library/web.ts", "src/library/view.ts"];
 
 const sources = await read();
-const edges = imports(withoutUpwardTypes(sources));
+const edges = imports(sources);
 const found = [
   ...layerViolations(imports(sources)),
   ...misplacedCode(sources),

@@ -1,38 +1,25 @@
 import { expect, test } from "bun:test";
-import { importCycles, imports, withoutUpwardTypes } from "./imports.ts";
+import { importCycles, imports } from "./imports.ts";
 
 /** The cycles among these files of src/, without the advice. */
 function cyclesOf(files: Record<string, string>): string[] {
   const sources = new Map(Object.entries(files).map(([path, text]) => [`src/${path}`, text]));
-  return importCycles(imports(withoutUpwardTypes(sources))).map((text) => text.split(";")[0]!);
+  return importCycles(imports(sources)).map((text) => text.split(";")[0]!);
 }
 
-const cyclesWithModel = (name: string, text: string): string[] =>
-  cyclesOf({
-    [`cluster/model/${name}.ts`]: text,
-    "cluster/steps/start.ts": `import { a } from "../model/${name}.ts";`,
-  });
-
-const TYPE_IMPORT = 'import type {\n  A,\n  B,\n} from "../steps/start.ts";';
-
-test("the Distribution may import types from the code that calls it", () => {
-  expect(cyclesWithModel("distribution", TYPE_IMPORT)).toEqual([]);
-});
-
-test("a type import of another file makes a cycle", () => {
-  expect(cyclesWithModel("spec", TYPE_IMPORT)).toHaveLength(2);
-});
-
 test.each([
+  'import type {\n  A,\n  B,\n} from "../steps/start.ts";',
   'import { b } from "../steps/start.ts";',
-  'import { type B } from "../steps/start.ts";',
   'export { b } from "../steps/start.ts";',
   'const load = () => import("../steps/start.ts");',
-])("a runtime import of the Distribution makes a cycle: %s", (statement) => {
-  expect(cyclesWithModel("distribution", `${TYPE_IMPORT}\n${statement}`)).toEqual([
-    "files import each other: src/cluster/model/distribution.ts → src/cluster/steps/start.ts → src/cluster/model/distribution.ts",
-    "directories import each other: src/cluster/model → src/cluster/steps → src/cluster/model",
-  ]);
+])("an import from above makes a cycle: %s", (statement) => {
+  const above = 'import { a } from "../model/spec.ts";';
+  expect(cyclesOf({ "cluster/model/spec.ts": statement, "cluster/steps/start.ts": above })).toEqual(
+    [
+      "files import each other: src/cluster/model/spec.ts → src/cluster/steps/start.ts → src/cluster/model/spec.ts",
+      "directories import each other: src/cluster/model → src/cluster/steps → src/cluster/model",
+    ],
+  );
 });
 
 const client = {

@@ -17,15 +17,6 @@ export function imports(sources: Sources): Edges {
   return found;
 }
 
-/** This interface is called from below the code whose types it names. */
-const DISTRIBUTION = "src/cluster/model/distribution.ts";
-
-/** Takes the `import type` statements out of the one file that may name types from above it. */
-export function withoutUpwardTypes(sources: Sources): Sources {
-  const source = sources.get(DISTRIBUTION) ?? "";
-  return new Map(sources).set(DISTRIBUTION, source.replace(/^import type [^;]*;/gm, ""));
-}
-
 /** It lists the exports of `kubun/client`, so it is a level of its own, above its directory. */
 const CLIENT_ENTRY_POINT = "src/client/mod.ts";
 

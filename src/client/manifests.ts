@@ -129,6 +129,8 @@ export async function applyManifests(
   return applied;
 }
 
+export class UnknownKindError extends TypeError {}
+
 /** Resolves a manifest's kind through discovery. */
 async function collectionOf(
   transport: ApiTransport,
@@ -136,7 +138,7 @@ async function collectionOf(
 ): Promise<Collection> {
   const gv = parseApiVersion(apiVersion);
   const path = gv.group ? `/apis/${gv.group}/${gv.version}` : `/api/${gv.version}`;
-  const unknownKind = new TypeError(
+  const unknownKind = new UnknownKindError(
     `the cluster has no kind ${JSON.stringify(kind)} in ${JSON.stringify(apiVersion)}`,
   );
   const list = await transport.raw(path).catch((error: unknown) => {

@@ -1,7 +1,8 @@
 // kubun's own distribution. Every command loads it, so each member imports its code when it is called.
 
+import type { ControlPlaneConventions } from "./control-plane/start.ts";
 import { adminSpec } from "./credentials/admin-spec.ts";
-import type { ControlPlaneConventions, Distribution } from "./model/distribution.ts";
+import type { Distribution } from "./model/distribution.ts";
 
 const loadPlane = () => import("./control-plane/from-spec.ts");
 const loadNodeAddons = () => import("./node/default-addons.ts");

@@ -18,7 +18,7 @@ import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { runtime } from "../platform/runtime/runtime.ts";
 import { QUORUM_STEP, readMembership } from "./control-plane/machines/membership.ts";
-import { explainFullEtcd } from "./health/repairs.ts";
+import { explainFullEtcd, FullEtcdError } from "./health/repairs.ts";
 import { startLogRotation } from "./logs/rotation.ts";
 import { moveToSystemdScope } from "./machine/systemd.ts";
 import { type Change, handOverDir, UnhealthyChange } from "./model/change.ts";
@@ -29,6 +29,7 @@ import { envWithinLock } from "./model/held-locks.ts";
 import { nodeName } from "./model/node-layout.ts";
 import { remedy } from "./model/remedy.ts";
 import { service } from "./model/service-start.ts";
+import { expireWayBack } from "./model/way-back.ts";
 import { Checklist } from "./processes/checklist.ts";
 import {
   type DetachedMessage,
@@ -183,6 +184,7 @@ const failureOf = (error: unknown): Failure => ({
   message: errorMessage(error),
   usage: error instanceof UsageError,
   again: error instanceof ConcurrentStartError,
+  isFullEtcd: error instanceof FullEtcdError,
   template: error instanceof SpecError ? error.template : undefined,
   problems: error instanceof UnhealthyChange ? error.problems : undefined,
 });
@@ -193,7 +195,9 @@ function withLogHint(message: string, dir: DataDir): string {
   return `${message.replace(` (${log})`, "")} (${log}; ${remedy("doctor")} checks the machine)`;
 }
 
-function errorOf({ message, usage, again, template, problems }: Failure, dir: DataDir): Error {
+function errorOf(failure: Failure, dir: DataDir): Error {
+  const { message, usage, again, isFullEtcd, template, problems } = failure;
+  if (isFullEtcd) return new FullEtcdError(message);
   if (again) return new ConcurrentStartError(message);
   if (problems) return new UnhealthyChange(problems);
   if (template) return new SpecError(template);
@@ -369,6 +373,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     // Commands that wait for a change must find the supervisor.
     rmSync(handOverDir(stored), { recursive: true, force: true });
     startLogRotation(dir);
+    expireWayBack(dir);
     await reportReady(running.server, main, progress);
   }
   const signal = await stop;

@@ -20,11 +20,10 @@ import { stopAtShutdown } from "./machine/systemd.ts";
 import { changingProcessOf, UnhealthyChange } from "./model/change.ts";
 import { type ClusterFile, roleOf } from "./model/cluster-file.ts";
 import { alreadyStartingError, type DataDir, isRunning } from "./model/data-dir.ts";
-import { UPGRADE_BACKUP } from "./model/layout.ts";
 import { Access, grantAccess } from "./model/owner.ts";
 import { remedy } from "./model/remedy.ts";
 import { withSpec } from "./model/spec-values.ts";
-import { needsWayBack } from "./model/upgrade.ts";
+import { needsWayBack, wayBackFile } from "./model/way-back.ts";
 import type { Progress, StepEvent } from "./processes/progress.ts";
 import { StartMonitor } from "./processes/start-monitor.ts";
 import {
@@ -187,10 +186,11 @@ export async function startMachine(
   interrupt: AbortSignal,
 ): Promise<RunningCluster> {
   using _ = lockStart(dir, dir.read()!, plan);
-  if (needsWayBack(dir, dir.read()!) && !plan.change?.isUndo) {
+  // A process that has executed itself again may have taken the step already.
+  if (plan.savesWayBack && needsWayBack(dir.read()!, plan.spec)) {
     const { saveWayBack } = await import("../migrations/cluster/way-back.ts");
     await saveWayBack(dir, dir.read()!);
-    log.info("Saved the cluster before its conversion", { file: dir.file(UPGRADE_BACKUP) });
+    log.info("Saved the cluster before its upgrade", { file: wayBackFile(dir) });
   }
   if (plan.change) await (await import("./change/hand-over.ts")).takeOver(dir, plan.change);
   const before = dir.read()!;

@@ -2,12 +2,13 @@
 // Every process of a kind cluster loads it, so each member imports its code when it is called.
 
 import { join } from "node:path";
+import type { ControlPlaneConventions } from "../cluster/control-plane/start.ts";
 import { adminSpec } from "../cluster/credentials/admin-spec.ts";
 import { isKeyAlgorithm } from "../cluster/credentials/key-algorithms.ts";
 import { Pki } from "../cluster/credentials/pki.ts";
 import { kubunDistribution } from "../cluster/distribution.ts";
 import { boundAddress } from "../cluster/model/bind-address.ts";
-import type { ControlPlaneConventions, Distribution } from "../cluster/model/distribution.ts";
+import type { Distribution } from "../cluster/model/distribution.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import { LOCAL_PATH_ROOT, localPathVolumes } from "../provisioner/volume-types.ts";
 import { addonTable } from "./contents/addons.ts";

@@ -15,6 +15,8 @@ export const stepsAfter = <S extends { readonly format: number }>(
 export const newerFormatMessage = (what: string, format: number): string =>
   `${what} was written by a newer version of kubun (format ${format}, this one reads up to ${FORMAT}): use that version`;
 
-/** What a command says before a conversion. */
-export const wayBackNote = (file: string): string =>
-  `This kubun converts the cluster. It first saves the objects and settings in ${file}, which the previous kubun can restore.`;
+/** What a command says before a conversion, or else before an upgrade of Kubernetes. */
+export const wayBackNote = (file: string, converts: boolean): string =>
+  converts
+    ? `This kubun converts the cluster. It first saves the objects and settings in ${file}, which the previous kubun can restore.`
+    : `The upgrade cannot be undone. kubun first saves the objects and settings in ${file}, which restores the cluster with its present version.`;

@@ -19,6 +19,9 @@ export interface Component {
   /** What it has seen go wrong, although it runs. */
   readonly findings?: readonly ComponentFinding[] | undefined;
   readonly absence?: Absence | undefined;
+  readonly cause?: Cause | undefined;
+  /** The nodes that the user has stopped, if only they keep it from being ready. */
+  readonly stoppedNodes?: readonly string[] | undefined;
   /** The component's URL, such as "https://127.0.0.1:6443". */
   readonly address?: string;
   /** Set for an external component, to the version that it reports. */
@@ -40,6 +43,9 @@ export interface Component {
  * "unschedulable" means that they have tainted or cordoned every node.
  */
 export type Absence = "missing" | "failed" | "removed" | "replaced" | "unschedulable";
+
+/** Why a component is unhealthy, where that decides the remedy, or whether `up` fails. */
+export type Cause = "StartFailed" | "ObjectsLost" | "AwaitsInstallation";
 
 export interface ComponentFinding {
   /** One of the problem codes of `kubun status`. */
@@ -67,6 +73,8 @@ export interface ComponentStatus {
   /** Why the component is unhealthy. */
   message: string;
   absence?: Absence | undefined;
+  cause?: Cause | undefined;
+  stoppedNodes?: readonly string[] | undefined;
   clusterDns?: readonly string[];
   findings?: readonly ComponentFinding[];
   version: string;

@@ -81,3 +81,10 @@ export interface Addon {
    */
   uninstall?(api: ApiTransport, context: ControlPlaneContext): Promise<unknown>;
 }
+
+declare module "../model/distribution.ts" {
+  interface Distribution {
+    /** These replace the add-ons of the same names in `addons/table.ts`. Others run in addition. */
+    readonly addons: Readonly<Record<string, Addon>>;
+  }
+}

@@ -119,13 +119,11 @@ export async function startRegistry(context: ControlPlaneContext, nodeIp: string
   new PortClaims(cluster.id).listen("registry", [registryListener(settings.port)]);
   const registry = new AddonProcess({ ...placementOf(context), name: "registry", settings });
   addComponent(registry);
-  const start = () =>
-    registry.start().catch((error: Error) => {
-      throw /failed to listen/.test(error.message)
-        ? new SpecError(`${error.message}: choose another port with {registry.port}`)
-        : error;
-    });
-  await progress.run(registry.name, start, () => `localhost:${settings.port}`);
+  await progress.run(
+    registry.name,
+    () => registry.start(),
+    () => `localhost:${settings.port}`,
+  );
   writeDurable(dir.file("registry/port"), String(settings.port));
   await runSetupTask("registry-hosting", async () => {
     if (await publishRegistryHosting(api, settings.port)) return;

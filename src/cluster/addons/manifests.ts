@@ -5,9 +5,14 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { applyManifests, parseManifests, withoutServerMetadata } from "../../client/manifests.ts";
+import {
+  applyManifests,
+  parseManifests,
+  UnknownKindError,
+  withoutServerMetadata,
+} from "../../client/manifests.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Component } from "../../platform/component.ts";
+import type { Cause, Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
@@ -70,6 +75,10 @@ function describeRefusal(object: KubeObject, { message }: Error): string {
   return `${problem}; to run the changed Job, delete the old one with 'kubectl delete job ${name} -n ${namespace}'`;
 }
 
+/** Only its text, which is upstream's, marks the error for a webhook that does not answer. */
+const awaitsInstallation = (error: Error): boolean =>
+  error instanceof UnknownKindError || error.message.includes("failed calling webhook");
+
 async function readObjects(file: string): Promise<KubeObject[]> {
   const objects = await parseManifests(decodeText(await readFile(file)), (key) => {
     if (key === "kind")
@@ -112,6 +121,8 @@ export class Manifests implements Component {
   readonly #stopped = new AbortController();
   #files = new Map<string, ManifestFile>();
   #overridden: ReadonlySet<KubeObject> = new Set();
+  /** The refused objects whose CRD or webhook server is yet to be installed. */
+  readonly #waiting = new WeakSet<KubeObject>();
   #hasScanned = false;
   #dirProblem: string | undefined;
   #logged = new Set<string>();
@@ -136,6 +147,16 @@ export class Manifests implements Component {
   notReady(): string | undefined {
     const [first, ...more] = this.#problems();
     return more.length === 0 ? first : `${first} (and ${more.length} more in ${remedy("logs")})`;
+  }
+
+  /** That of the first problem. */
+  get cause(): Cause | undefined {
+    for (const { problem, pending } of this.#files.values()) {
+      if (problem) return undefined;
+      const [refused] = pending.entries().find(([, refusal]) => refusal !== undefined) ?? [];
+      if (refused) return this.#waiting.has(refused) ? "AwaitsInstallation" : undefined;
+    }
+    return undefined;
   }
 
   /** The files that are not applied because of their names. */
@@ -171,6 +192,8 @@ export class Manifests implements Component {
         pending.delete(object);
       } catch (error) {
         pending.set(object, describeRefusal(object, error as Error));
+        if (awaitsInstallation(error as Error)) this.#waiting.add(object);
+        else this.#waiting.delete(object);
       }
     }
     const problems = this.#problems();

@@ -24,9 +24,7 @@ export async function takeOver(dir: DataDir, { earlier, edited }: Change): Promi
 /** Other errors can be a user's plan, such as a DNS server or a manifest's CRD that is installed next. */
 export const hasBrokenComponent = ({ isIncomplete, errors }: Verdict): boolean =>
   isIncomplete ||
-  errors.some(
-    ({ code, message }) => code === "ComponentUnhealthy" && !message.startsWith("manifests "),
-  );
+  errors.some(({ code, subject }) => code === "ComponentUnhealthy" && subject !== "manifests");
 
 /** Milliseconds after which an unhealthy component counts against a new setting. */
 const RECOVERY_TIMEOUT = 15_000;

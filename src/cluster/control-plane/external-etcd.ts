@@ -4,7 +4,7 @@ import { etcdTls } from "../../client/etcd/external.ts";
 import { EtcdClient } from "../../client/etcd/grpc.ts";
 import { pingStore } from "../../client/etcd/ping.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
-import type { Component } from "../../platform/component.ts";
+import type { Cause, Component } from "../../platform/component.ts";
 import type { EtcdSettings } from "../model/spec.ts";
 import { isWiped, openExternalStore } from "../processes/external-store.ts";
 
@@ -56,6 +56,7 @@ export class ExternalEtcd implements Component {
   #client: StoreClient | undefined;
   #version = "";
   #problem: string | undefined = "not checked yet";
+  cause: Cause | undefined;
 
   constructor(settings: EtcdSettings) {
     this.#settings = settings;
@@ -90,6 +91,7 @@ export class ExternalEtcd implements Component {
   async refresh(): Promise<void> {
     await this.#probe(PROBE_TIMEOUT).catch((error: Error) => {
       this.#problem = error.message;
+      this.cause = undefined;
     });
   }
 
@@ -114,6 +116,7 @@ export class ExternalEtcd implements Component {
       this.#version = version;
       // Before the start, a new cluster has no objects yet.
       const hasLostObjects = this.#client !== undefined && (await isWiped(client, this.#settings));
+      this.cause = hasLostObjects ? "ObjectsLost" : undefined;
       this.#problem = hasLostObjects ? "it does not have the cluster's objects" : errors[0];
     } finally {
       await client.close();

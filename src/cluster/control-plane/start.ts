@@ -3,6 +3,7 @@
 
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { MemberTls } from "../../components/etcd/open.ts";
 import type { SpecDir } from "../../components/model/paths.ts";
 import type { Component } from "../../platform/component.ts";
 import type { Clock } from "../../platform/time/clock.ts";
@@ -10,7 +11,7 @@ import type { Store } from "../../store/mod.ts";
 import { issueApiServerCertificates } from "../credentials/api-server.ts";
 import { transportWithCertificate } from "../credentials/client.ts";
 import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
-import { Pki } from "../credentials/pki.ts";
+import { type LeafSpec, Pki } from "../credentials/pki.ts";
 import type { PlanePki } from "../credentials/plane-pki.ts";
 import type { Certificate, Renewal } from "../credentials/renewal.ts";
 import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
@@ -138,4 +139,36 @@ export async function connectToPlane(
   await maintainKubeconfigs(dir, kubeconfig, endpoint, await admin);
   const api = transportWithCertificate(superAdmin ?? (await admin), plane.server, pki.caBundle);
   return { ...plane, pki, api };
+}
+
+/** The methods are in the order of a start. */
+export interface ControlPlaneConventions {
+  readonly adminSpec: LeafSpec;
+  /** The API server's host in the kubeconfig of a cluster with isolated nodes. */
+  readonly clientHost: string;
+  /** Whether the components take their arguments from files on their node, and not from the spec. */
+  readonly readsManifests: boolean;
+  /** Creates missing service account keys, if they are of a type that takes long. */
+  pregenerateKeys(dir: DataDir): Promise<void>;
+  /** For the members of an etcd that has peers. */
+  etcdTls(): Promise<MemberTls>;
+  /**
+   * Writes the node's files. Returns the certificate with which the main process calls the API, if
+   * that is not the administrator's.
+   * @param root where this process sees the node's root directory
+   */
+  writeFiles(
+    options: ControlPlaneStartOptions,
+    pki: Pki,
+    root: string,
+  ): Promise<Certificate | undefined>;
+  /** Starts an API server with its controllers and scheduler, in this process. */
+  startControlPlane(instance: PlaneInstance): Promise<StartedInstance>;
+}
+
+declare module "../model/distribution.ts" {
+  interface Distribution {
+    /** The directory shows whether this machine is a node of kubun's image for kind. */
+    controlPlane(dir: { path: string }): ControlPlaneConventions;
+  }
 }

@@ -1,18 +1,17 @@
 import { expect, test } from "bun:test";
 import { evaluate as advise } from "./checks.ts";
 import type { Facts as AdviceFacts } from "./facts.ts";
-import { applyRules, canStart } from "./finding.ts";
-import { simulatedCommand } from "./no-containers.ts";
-import { nodeRules } from "./node-checks.ts";
-import type { NodeFacts } from "./node-facts.ts";
+import { type NodeSituation, nodeRules } from "./node-checks.ts";
+import { applyRules } from "./rules.ts";
 
-type Facts = AdviceFacts & NodeFacts;
+type Facts = AdviceFacts & NodeSituation;
 
 const evaluate = (facts: Facts) => [...applyRules(nodeRules, facts), ...advise(facts)];
 
 const good: Facts = {
   root: true,
   missingPackages: [],
+  programProblems: [],
   clusterExists: false,
   supportsDiskImage: true,
   ociRuntime: { name: "runc", version: "1.1.5+ds1" },
@@ -34,7 +33,7 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
   [
     [
       "programs",
-      "missing",
+      "error",
       {
         missingPackages: [
           { name: "runc", why: "starts containers" },
@@ -47,14 +46,14 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "namespaces",
-      "missing",
-      { namespacesError: "unshare failed: Operation not permitted" },
+      "error",
+      { namespacesError: "unshare failed: Operation not permitted", simulatedCommand: "kubun run" },
       "a container needs --privileged",
-      simulatedCommand([]),
+      "kubun run",
     ],
     [
       "overlayfs",
-      "missing",
+      "error",
       { overlay: { error: "wrong fs type", worksOnTmpfs: false } },
       "(wrong fs type): choose another --data-dir",
     ],
@@ -76,7 +75,7 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "overlayfs",
-      "missing",
+      "error",
       { overlay: { error: "wrong fs type", worksOnTmpfs: true }, supportsDiskImage: false },
       "put --data-dir on a volume",
     ],
@@ -86,20 +85,20 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
       {
         missingPackages: [{ name: "runc", why: "starts containers" }],
         installCommand: "apk add runc",
-        willInstall: true,
+        installsPackages: true,
       },
       "'kubun up' installs",
       "sudo apk add runc",
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { ...good.cgroups, lacksHugetlb: true } },
       "no hugetlb controller",
     ],
-    ["programs", "missing", { programProblems: ["ip is BusyBox's"] }, "ip is BusyBox's"],
+    ["programs", "error", { programProblems: ["ip is BusyBox's"] }, "ip is BusyBox's"],
     ["Bun image", "warning", { bunProblem: "no loader" }, "cannot start: no loader"],
-    ["OCI runtime", "missing", { ociRuntime: { error: "conmon is too old" } }, "conmon is too old"],
+    ["OCI runtime", "error", { ociRuntime: { error: "conmon is too old" } }, "conmon is too old"],
     [
       "OCI runtime",
       "warning",
@@ -116,13 +115,13 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { ...good.cgroups, error: "EROFS: read-only file system" } },
       "add --allow-unenforced-limits",
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { ...good.cgroups, error: "EACCES" }, isRootless: true },
       "add --allow-unenforced-limits",
     ],
@@ -134,19 +133,19 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { ...good.cgroups, error: "EROFS: read-only file system", areRequired: true } },
       "use --runtime embedded",
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { version: 2, controllers: [] } },
       "no cpu or memory or pids controller",
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { version: 2, controllers: ["memory", "pids"], areRequired: true } },
       "no cpu controller",
     ],
@@ -158,14 +157,14 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { version: 1, controllers: [] } },
       "no cgroups",
       "sudo mount -t cgroup2 none /sys/fs/cgroup",
     ],
     [
       "cgroups",
-      "missing",
+      "error",
       { cgroups: { version: 2, controllers: ["cpu", "pids"] } },
       "cgroup_enable=memory",
     ],
@@ -229,13 +228,13 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ["disk", "warning", { disk: { free: 2 ** 30, files: 1_000_000 } }, "1.0 GiB free"],
     [
       "disk",
-      "missing",
+      "error",
       { disk: { free: 2 ** 20, files: 1_000_000 } },
       "1 MiB free for the data directory: free some space",
     ],
-    ["disk", "missing", { disk: { free: 20 * 2 ** 30, files: 10 } }, "only 10 inodes"],
-    ["disk", "missing", { disk: { free: 20 * 2 ** 30, files: 0 } }, "only 0 inodes"],
-    ["disk", "missing", { clusterExists: true, runDirFull: true }, "/run/kubun is full"],
+    ["disk", "error", { disk: { free: 20 * 2 ** 30, files: 10 } }, "only 10 inodes"],
+    ["disk", "error", { disk: { free: 20 * 2 ** 30, files: 0 } }, "only 0 inodes"],
+    ["disk", "error", { clusterExists: true, runDirFull: true }, "/run/kubun is full"],
     ["disk", "ok", { disk: { free: 20 * 2 ** 30 } }, "20.0 GiB"],
     ["disk", "warning", { clusterExists: true, disk: { free: 2 ** 20 } }, "1 MiB free"],
     [
@@ -256,20 +255,18 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
 
 test("a machine that meets all requirements can start a cluster", () => {
   const checks = evaluate(good);
-  expect(checks.filter((c) => c.state !== "ok")).toEqual([]);
-  expect(canStart(checks)).toBe(true);
+  expect(checks.filter((c) => c.severity !== "ok")).toEqual([]);
 });
 
 for (const [name, state, facts, message, fix] of rows) {
   test(`${name}: ${message} (${state})`, () => {
     const checks = evaluate({ ...good, ...facts });
-    const check = checks.find((c) => c.name === name)!;
-    expect(check.state as string).toBe(state);
+    const check = checks.find((c) => c.subject === name)!;
+    expect(check.severity as string).toBe(state);
     expect(check.message).toContain(message);
-    expect(check.fix).toBe(fix);
-    expect(checks.filter((c) => c.state !== "ok").map((c) => c.name)).toEqual(
+    expect(check.remedy).toBe(fix);
+    expect(checks.filter((c) => c.severity !== "ok").map((c) => c.subject)).toEqual(
       state === "ok" ? [] : [name],
     );
-    expect(canStart(checks)).toBe(state !== "missing");
   });
 }

@@ -4,7 +4,6 @@ import { procFile } from "../../platform/process-table.ts";
 import { commandLine } from "../model/remedy.ts";
 import { originalArgs } from "../model/typed-words.ts";
 import { isRoot } from "../model/user.ts";
-import { findMissingPackages, installPackages, type SystemPackage } from "./packages.ts";
 import { probeNamespaces } from "./probes.ts";
 
 /** The command that does what the user has asked for, with a simulated node. */
@@ -20,22 +19,14 @@ export function simulatedCommand(typed: readonly string[] = originalArgs()): str
 export const namespacesRefusal = (error: string): string =>
   `cannot create a pod's namespaces, bridge and veth pair (${error}); a container needs --privileged, and gVisor cannot run a node`;
 
-export const noContainersError = (reason: string): UsageError =>
-  new UsageError(
-    `pods cannot run on this machine: ${reason}.\nSimulated nodes, which run no containers, work here:\n  ${simulatedCommand()}`,
-  );
+/** @param command from `simulatedCommand` */
+export const noContainers = (reason: string, command: string): string =>
+  `pods cannot run on this machine: ${reason}.\nSimulated nodes, which run no containers, work here:\n  ${command}`;
 
 /** Throws UsageError if root cannot create a pod's namespaces. */
 export async function checkNamespaces(): Promise<void> {
   const error = await probeNamespaces();
-  if (error !== undefined) throw noContainersError(namespacesRefusal(error));
-}
-
-/** Installs the missing packages of a node, unless it could not run with them either. */
-export async function installNodePackages(packages: readonly SystemPackage[]): Promise<void> {
-  if (findMissingPackages(packages).length === 0) return;
-  if (isRoot()) await checkNamespaces();
-  installPackages(packages);
+  if (error) throw new UsageError(noContainers(namespacesRefusal(error), simulatedCommand()));
 }
 
 const CAP_SYS_ADMIN = 21n;
@@ -48,17 +39,9 @@ export const hasNoNewPrivs = (): boolean =>
   /^NoNewPrivs:\s*1/m.test(procFile("self", "status") ?? "");
 
 /** Why sudo would not give this user what a node needs, if so. */
-function whySudoIsUseless(): string | undefined {
+export function whySudoIsUseless(): string | undefined {
   const bounding = /^CapBnd:\s*([0-9a-f]+)/m.exec(procFile("self", "status") ?? "")?.[1];
   if (bounding !== undefined && ((BigInt(`0x${bounding}`) >> CAP_SYS_ADMIN) & 1n) === 0n)
     return "even root lacks CAP_SYS_ADMIN, so it cannot create a pod's namespaces; a container needs --privileged";
   return !isRoot() && hasNoNewPrivs() ? NO_NEW_PRIVS : undefined;
-}
-
-export const isSudoUseless = (): boolean => whySudoIsUseless() !== undefined;
-
-/** Throws UsageError in place of the advice to use sudo, where that would not help. */
-export function checkSudoHelps(): void {
-  const reason = whySudoIsUseless();
-  if (reason !== undefined) throw noContainersError(reason);
 }

@@ -16,13 +16,12 @@ import type { DataDir } from "../model/data-dir.ts";
 import { isRoot } from "../model/owner.ts";
 import { isScratchCluster } from "../model/scratch-cluster.ts";
 import { isRootless } from "../model/user.ts";
-import { findPackageManager } from "./package-managers.ts";
+import { simulatedCommand } from "./no-containers.ts";
 import {
-  findMissingPackages,
-  installCommand,
+  gatherPackageFacts,
+  type PackageFacts,
   type packagesByRuntime,
   packagesOfNode,
-  shadowingProblems,
 } from "./packages.ts";
 import {
   type OciRuntimeFacts,
@@ -44,33 +43,23 @@ export interface NodeRequirements {
   hasOwnCni: boolean;
   /** Whether the user has asked for kube-proxy's userspace mode. */
   wantsUserspace?: boolean;
-  allowsUnenforcedLimits?: boolean | undefined;
   /** Whether the node will have sysctls of its own, in namespaces that this process is not in. */
   isBeforeNamespaces?: boolean | undefined;
-  /** Whether a start will first install the missing packages. */
-  isBeforeInstallation?: boolean | undefined;
 }
 
 /** The results of the probes. An error field is undefined if its probe succeeded or was not run. */
-export interface NodeFacts {
+export interface NodeFacts extends PackageFacts {
   root: boolean;
   /** Whether this is root only of a rootless cluster's namespaces. */
   isRootless?: boolean;
   /** Whether the data directory holds a cluster already. */
   clusterExists: boolean;
-  missingPackages: { name: string; why: string }[];
-  /** What is wrong with the programs, where no package would help. */
-  programProblems?: string[];
-  /**
-   * The command that installs the missing packages; undefined without a supported package manager.
-   */
-  installCommand?: string;
-  /** Whether a start will run that command. */
-  willInstall?: boolean | undefined;
   /** Whether the cluster may keep its images in memory. */
   isTemporary?: boolean;
   cniPluginsError?: string;
   namespacesError?: string;
+  /** With that error: the command that does without containers. */
+  simulatedCommand?: string;
   overlay?: OverlayFailure;
   supportsDiskImage: boolean;
   cgroups: {
@@ -83,8 +72,6 @@ export interface NodeFacts {
     /** Whether the machine has huge pages, and no controller for them. */
     lacksHugetlb?: boolean;
   };
-  /** Whether the user has chosen to run pods without the limits that the machine cannot enforce. */
-  allowsUnenforcedLimits?: boolean | undefined;
   /** Undefined where the runtime is external, or packages are missing. */
   ociRuntime?: OciRuntimeFacts;
   nftablesError?: string;
@@ -138,20 +125,20 @@ async function probeNftables(families: readonly Family[]): Promise<NftablesFacts
 
 /** Runs all probes concurrently. */
 export async function gatherNodeFacts(dir: DataDir, needs: NodeRequirements): Promise<NodeFacts> {
-  const { runtime, dualStack, hasOwnCni, wantsUserspace, allowsUnenforcedLimits } = needs;
+  const { runtime, dualStack, hasOwnCni, wantsUserspace } = needs;
   const root = isRoot();
   const directory = nearestDirectory(dir.path);
-  const missing = findMissingPackages(packagesOfNode(runtime, wantsUserspace));
-  const manager = missing.length > 0 ? findPackageManager() : undefined;
+  const packages = gatherPackageFacts(packagesOfNode(runtime, wantsUserspace));
+  const isComplete = packages.missingPackages.length === 0;
   const families: Family[] = dualStack ? ["IPv4", "IPv6"] : ["IPv4"];
   const [nftables, namespacesError, overlay, ociRuntime, bridgeNetfilter, cniPluginsError] =
     await Promise.all([
       root ? probeNftables(families) : undefined,
       root ? probeNamespaces() : undefined,
       root && runtime !== "external" ? probeOverlay(directory) : undefined,
-      runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,
+      runtime !== "external" && isComplete ? probeOciRuntime(runtime) : undefined,
       probeBridgeNetfilter(),
-      runtime === "containerd" && missing.length === 0 ? probeCniPlugins() : undefined,
+      runtime === "containerd" && isComplete ? probeCniPlugins() : undefined,
     ]);
   const { version, hierarchies } = cgroups();
   const { bavail, bsize, files, ffree } = statfsSync(directory);
@@ -159,16 +146,15 @@ export async function gatherNodeFacts(dir: DataDir, needs: NodeRequirements): Pr
     root,
     isRootless: isRootless(),
     clusterExists: dir.read() !== undefined,
-    missingPackages: missing.map(({ name, why }) => ({ name, why })),
+    ...packages,
     programProblems: [
-      ...shadowingProblems(missing),
+      ...packages.programProblems,
       ...(runtime === "external" ? [] : await probeExecutable()),
     ],
-    installCommand: manager && installCommand(manager, missing),
-    willInstall: root && needs.isBeforeInstallation,
     isTemporary: isScratchCluster(dir.path),
     cniPluginsError,
     namespacesError,
+    simulatedCommand: namespacesError && simulatedCommand(),
     overlay,
     supportsDiskImage: supportsDiskImage(),
     cgroups: {
@@ -180,7 +166,6 @@ export async function gatherNodeFacts(dir: DataDir, needs: NodeRequirements): Pr
       rootHasProcesses: isCgroupRootOccupied(),
       lacksHugetlb: hasHugePages() && !hasController("hugetlb"),
     },
-    allowsUnenforcedLimits,
     ociRuntime,
     ...nftables,
     hasOwnCni,

@@ -133,6 +133,15 @@ export const isolationPackages: readonly SystemPackage[] = [
   { name: "util-linux", why: "creates namespaces", files: ["unshare"] },
 ];
 
+/** All that the plan of a start can name. */
+export const installablePackages: readonly SystemPackage[] = [
+  ...new Set([
+    ...packagesOfNode("embedded"),
+    ...packagesOfNode("containerd"),
+    ...isolationPackages,
+  ]),
+];
+
 /** The packages that standalone components need, by command. */
 export const packagesByCommand: Readonly<Record<string, readonly SystemPackage[]>> = {
   cri: [runc, conmon],
@@ -175,7 +184,7 @@ export const findMissingPackages = (
 const PACKAGE_DIRS = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
 /** For missing packages: the programs in PATH that an installation would not replace. */
-export const shadowingProblems = (missing: readonly SystemPackage[]): string[] =>
+const shadowingProblems = (missing: readonly SystemPackage[]): string[] =>
   missing.flatMap(({ name, files: [program = ""] }) => {
     const probe = capabilityProbes[program];
     const found = probe && which(program);
@@ -213,6 +222,24 @@ export const installCommand = (
   cgroupVersion?: 1 | 2,
 ): string =>
   [manager.name, ...manager.installArgs, ...namesFor(manager, packages, cgroupVersion)].join(" ");
+
+export interface PackageFacts {
+  missingPackages: { name: string; why: string }[];
+  /** What is wrong with the programs, where no package would help. */
+  programProblems: string[];
+  /** Installs the missing packages. Undefined if there is none, or no known package manager. */
+  installCommand?: string | undefined;
+}
+
+export function gatherPackageFacts(packages: readonly SystemPackage[]): PackageFacts {
+  const missing = findMissingPackages(packages);
+  const manager = missing.length > 0 ? findPackageManager() : undefined;
+  return {
+    missingPackages: missing.map(({ name, why }) => ({ name, why })),
+    programProblems: shadowingProblems(missing),
+    installCommand: manager && installCommand(manager, missing),
+  };
+}
 
 /** Returns the program's output if it fails. */
 function failureOf(program: string, args: readonly string[]): string | undefined {

@@ -10,6 +10,7 @@ const good: RootlessFacts = {
   user: "jo",
   kernel: "6.12.48+deb13-amd64",
   missingPackages: [],
+  programProblems: [],
   sysctls: [],
   subordinateIdCount: 65_536,
   cgroup: session,
@@ -22,7 +23,10 @@ test("a prepared machine has no problems", () => expect(rootlessProblems(good)).
 test.each<[string, Partial<RootlessFacts>]>([
   [
     "sudo apt-get install uidmap",
-    { missingPackages: ["uidmap"], installCommand: "apt-get install uidmap" },
+    {
+      missingPackages: [{ name: "uidmap", why: "maps users" }],
+      installCommand: "apt-get install uidmap",
+    },
   ],
   ["older than 5.11", { kernel: "5.4.0-200-generic" }],
   [
@@ -34,7 +38,7 @@ test.each<[string, Partial<RootlessFacts>]>([
   ["/dev/net/tun", { hasTun: false }],
 ])("the advice names %s", (advice, facts) => {
   expect(
-    rootlessProblems({ ...good, ...facts }).map(({ message, fix }) => `${message} ${fix}`),
+    rootlessProblems({ ...good, ...facts }).map(({ message, remedy }) => `${message} ${remedy}`),
   ).toEqual([expect.stringContaining(advice)]);
 });
 
@@ -46,7 +50,7 @@ test.each<[string, RootlessFacts["cgroup"]]>([
 ])("a node runs without delegated cgroups, and the warning names %s", (advice, cgroup) => {
   expect(rootlessProblems({ ...good, cgroup })).toEqual([]);
   const warnings = rootlessWarnings({ ...good, cgroup });
-  expect(warnings.map(({ message, fix }) => `${message} ${fix}`)).toEqual([
+  expect(warnings.map(({ message, remedy }) => `${message} ${remedy}`)).toEqual([
     expect.stringMatching(new RegExp(`no effect.*${advice}`, "s")),
   ]);
 });

@@ -14,16 +14,16 @@ import {
   userManagerCgroup,
 } from "../machine/namespaces/delegation.ts";
 import { subordinateIds, userName } from "../machine/namespaces/id-map.ts";
-import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
+import { type Finding, isError } from "../model/finding.ts";
 import { hasNoNewPrivs, NO_NEW_PRIVS } from "./no-containers.ts";
 import { WITHOUT_CGROUPS } from "./node-checks.ts";
-import { findPackageManager } from "./package-managers.ts";
 import {
-  findMissingPackages,
-  installCommand,
+  gatherPackageFacts,
+  nodePackages,
+  type PackageFacts,
   type SystemPackage,
-  shadowingProblems,
 } from "./packages.ts";
+import { applyRules, missing, ok, type Rules, warning } from "./rules.ts";
 import { probeTun } from "./tun.ts";
 
 /**
@@ -55,12 +55,9 @@ const restrictions: Readonly<Record<string, readonly [off: string, on: string]>>
   "kernel.apparmor_restrict_unprivileged_userns": ["1", "0"],
 };
 
-export interface RootlessFacts {
+export interface RootlessFacts extends PackageFacts {
   user: string;
   kernel: string;
-  missingPackages: string[];
-  programProblems?: string[];
-  installCommand?: string | undefined;
   /** The sysctls of `restrictions` that must change, with the values that they need. */
   sysctls: string[];
   userNamespaceError?: string | undefined;
@@ -88,98 +85,80 @@ const DELEGATE = "/etc/systemd/system/user@.service.d";
 const withoutCgroups = (reason: string): string =>
   `pods of this user get no cgroups, so ${WITHOUT_CGROUPS}: ${reason}`;
 
-const rules: readonly Rule<RootlessFacts>[] = [
-  {
-    name: "programs",
-    evaluate: ({ missingPackages, programProblems, installCommand }) => {
-      if (programProblems?.length) return missing(programProblems.join("; "));
-      return missingPackages.length > 0
-        ? missing(
-            `not installed: ${missingPackages.join(", ")}`,
-            installCommand && `sudo ${installCommand}`,
-          )
-        : ok("installed");
-    },
+const rules: Rules<RootlessFacts> = {
+  programs: ({ missingPackages, programProblems, installCommand }) => {
+    if (programProblems.length > 0) return missing(programProblems.join("; "));
+    return missingPackages.length > 0
+      ? missing(
+          `not installed: ${[...new Set(missingPackages.map(({ name }) => name))].join(", ")}`,
+          installCommand && `sudo ${installCommand}`,
+        )
+      : ok("installed");
   },
-  {
-    name: "user namespaces",
-    evaluate: ({ kernel, sysctls, userNamespaceError, hasNoNewPrivs }) => {
-      if (hasNoNewPrivs) return missing(NO_NEW_PRIVS);
-      if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0)
-        return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
-      if (userNamespaceError === undefined) return ok("allowed");
-      if (userNamespaceError.includes("mount /proc"))
-        return missing(
-          "this user cannot mount /proc in one, because /proc/sys or another part is read-only or masked: start this container with --security-opt systempaths=unconfined",
-        );
+  "user namespaces": ({ kernel, sysctls, userNamespaceError, hasNoNewPrivs }) => {
+    if (hasNoNewPrivs) return missing(NO_NEW_PRIVS);
+    if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0)
+      return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
+    if (userNamespaceError === undefined) return ok("allowed");
+    if (userNamespaceError.includes("mount /proc"))
       return missing(
-        `this user cannot create one (${userNamespaceError})`,
-        sysctls.length > 0 ? `sudo sysctl -w ${sysctls.join(" ")}` : undefined,
+        "this user cannot mount /proc in one, because /proc/sys or another part is read-only or masked: start this container with --security-opt systempaths=unconfined",
       );
-    },
+    return missing(
+      `this user cannot create one (${userNamespaceError})`,
+      sysctls.length > 0 ? `sudo sysctl -w ${sysctls.join(" ")}` : undefined,
+    );
   },
-  {
-    name: "subordinate IDs",
-    evaluate: ({ user, subordinateIdCount }) =>
-      subordinateIdCount >= MIN_IDS
-        ? ok(String(subordinateIdCount))
-        : missing(
-            `/etc/subuid and /etc/subgid give this user ${subordinateIdCount} IDs, and a node needs 65536 that no other user has`,
-            user
-              ? `sudo usermod --add-subuids 10000000-10065535 --add-subgids 10000000-10065535 ${user}`
-              : undefined,
-          ),
-  },
-  {
-    name: "cgroups",
-    evaluate: ({ user, cgroup }) => {
-      if ("chosen" in cgroup)
-        return cgroup.isWritable
-          ? ok(cgroup.chosen)
-          : missing(
-              `KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user, or cannot hold those of pods`,
-            );
-      if (cgroup.version === 1)
-        return warning(
-          withoutCgroups(
-            "systemd delegates only cgroup v2. For limits, boot with systemd.unified_cgroup_hierarchy=1",
-          ),
-        );
-      if (!cgroup.hasUserManager)
-        return warning(
-          withoutCgroups(
-            "no systemd user session was found in $XDG_RUNTIME_DIR. For limits, log in directly instead of with su, or name a delegated cgroup in KUBUN_CGROUP",
-          ),
+  "subordinate IDs": ({ user, subordinateIdCount }) =>
+    subordinateIdCount >= MIN_IDS
+      ? ok(String(subordinateIdCount))
+      : missing(
+          `/etc/subuid and /etc/subgid give this user ${subordinateIdCount} IDs, and a node needs 65536 that no other user has`,
           user
-            ? `sudo loginctl enable-linger ${user}; export XDG_RUNTIME_DIR=/run/user/$(id -u)`
+            ? `sudo usermod --add-subuids 10000000-10065535 --add-subgids 10000000-10065535 ${user}`
             : undefined,
-        );
-      if (cgroup.isReadOnly) return warning(withoutCgroups("the user's cgroup is not writable"));
-      if (cgroup.controllers.includes("cpu")) return ok("delegated by systemd");
+        ),
+  cgroups: ({ user, cgroup }) => {
+    if ("chosen" in cgroup)
+      return cgroup.isWritable
+        ? ok(cgroup.chosen)
+        : missing(
+            `KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user, or cannot hold those of pods`,
+          );
+    if (cgroup.version === 1)
       return warning(
-        "without root, CPU limits have no effect: systemd does not delegate the cpu controller to users",
-        `sudo mkdir -p ${DELEGATE}; printf '[Service]\\nDelegate=cpu cpuset io memory pids\\n' | sudo tee ${DELEGATE}/delegate.conf; sudo systemctl daemon-reload`,
+        withoutCgroups(
+          "systemd delegates only cgroup v2. For limits, boot with systemd.unified_cgroup_hierarchy=1",
+        ),
       );
-    },
+    if (!cgroup.hasUserManager)
+      return warning(
+        withoutCgroups(
+          "no systemd user session was found in $XDG_RUNTIME_DIR. For limits, log in directly instead of with su, or name a delegated cgroup in KUBUN_CGROUP",
+        ),
+        user
+          ? `sudo loginctl enable-linger ${user}; export XDG_RUNTIME_DIR=/run/user/$(id -u)`
+          : undefined,
+      );
+    if (cgroup.isReadOnly) return warning(withoutCgroups("the user's cgroup is not writable"));
+    if (cgroup.controllers.includes("cpu")) return ok("delegated by systemd");
+    return warning(
+      "without root, CPU limits have no effect: systemd does not delegate the cpu controller to users",
+      `sudo mkdir -p ${DELEGATE}; printf '[Service]\\nDelegate=cpu cpuset io memory pids\\n' | sudo tee ${DELEGATE}/delegate.conf; sudo systemctl daemon-reload`,
+    );
   },
-  {
-    name: "bridges",
-    evaluate: ({ hasBridgeNetfilter }) =>
-      hasBridgeNetfilter
-        ? ok("br_netfilter is loaded")
-        : warning(
-            "the kernel module br_netfilter is not loaded, so kube-proxy runs in userspace mode, and NetworkPolicies are refused without --allow-unenforced-policies",
-            "sudo modprobe br_netfilter; echo br_netfilter | sudo tee /etc/modules-load.d/br_netfilter.conf",
-          ),
-  },
-  {
-    name: "TUN device",
-    evaluate: ({ hasTun }) =>
-      hasTun
-        ? ok("usable")
-        : missing("this user cannot open /dev/net/tun", "sudo chmod 666 /dev/net/tun"),
-  },
-];
+  bridges: ({ hasBridgeNetfilter }) =>
+    hasBridgeNetfilter
+      ? ok("br_netfilter is loaded")
+      : warning(
+          "the kernel module br_netfilter is not loaded, so kube-proxy runs in userspace mode, and NetworkPolicies are refused without --allow-unenforced-policies",
+          "sudo modprobe br_netfilter; echo br_netfilter | sudo tee /etc/modules-load.d/br_netfilter.conf",
+        ),
+  "TUN device": ({ hasTun }) =>
+    hasTun
+      ? ok("usable")
+      : missing("this user cannot open /dev/net/tun", "sudo chmod 666 /dev/net/tun"),
+};
 
 function probeUserNamespace(): string | undefined {
   if (!which("unshare")) return "unshare is not installed";
@@ -198,20 +177,15 @@ function probeUserNamespace(): string | undefined {
   return code === 0 ? undefined : stderr.trim();
 }
 
-/** @param packages the packages that the node needs whether or not it is rootless */
-export function gatherRootlessFacts(packages: readonly SystemPackage[]): RootlessFacts {
+export function gatherRootlessFacts(): RootlessFacts {
   const [user, chosen] = [userName(), configuredCgroupParent()];
-  const absent = findMissingPackages([...packages, ...rootlessPackages]);
-  const manager = absent.length > 0 ? findPackageManager() : undefined;
   const sysctl = (name: string) => readText(`/proc/sys/${name.replace(".", "/")}`)?.trim();
   const count = (kind: "uid" | "gid") =>
     subordinateIds(kind, user).reduce((sum, [, size]) => sum + size, 0);
   return {
     user,
     kernel: release(),
-    missingPackages: [...new Set(absent.map(({ name }) => name))],
-    programProblems: shadowingProblems(absent),
-    installCommand: manager && installCommand(manager, absent),
+    ...gatherPackageFacts([...nodePackages, ...rootlessPackages]),
     sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) =>
       sysctl(name) === off ? [`${name}=${on}`] : [],
     ),
@@ -237,9 +211,9 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
 }
 
 /** Returns what a node lacks when this user runs it, if anything. */
-export const rootlessWarnings = (facts: RootlessFacts): Check[] =>
-  applyRules(rules, facts).filter(({ state }) => state === "warning");
+export const rootlessWarnings = (facts: RootlessFacts): Finding[] =>
+  applyRules(rules, facts).filter(({ severity }) => severity === "warning");
 
 /** Returns the reasons why this user cannot run a node, if any. */
-export const rootlessProblems = (facts: RootlessFacts): Check[] =>
-  applyRules(rules, facts).filter(({ state }) => state === "missing");
+export const rootlessProblems = (facts: RootlessFacts): Finding[] =>
+  applyRules(rules, facts).filter(isError);

@@ -2,7 +2,7 @@
 import { readText } from "../../platform/files.ts";
 import { canSetOwnSysctls, hasReadOnlySysctls } from "../../platform/linux/proc-sys.ts";
 import { sysctlFile } from "../../platform/linux/sysctl.ts";
-import { type Finding, missing, ok } from "./finding.ts";
+import { missing, ok, type Verdict } from "./rules.ts";
 
 export interface ReadOnlySysctls {
   /** The machine's settings that a node needs, and that are off. */
@@ -28,7 +28,7 @@ export function probeSysctls(uses: {
   };
 }
 
-export function judgeSysctls(readOnly: ReadOnlySysctls | undefined): Finding {
+export function sysctlsVerdict(readOnly: ReadOnlySysctls | undefined): Verdict {
   if (!readOnly) return ok("/proc/sys is writable");
   if (!readOnly.canSetOwn)
     return missing(

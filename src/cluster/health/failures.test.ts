@@ -21,11 +21,7 @@ test.each([
   problem("NodeNotReady", "other", "Kubelet stopped posting node status."),
   problem("QuorumLost", "1 of 3", "2 are needed"),
   problem("NodesUninitialized", "own"),
-  unhealthy(
-    "manifests",
-    '/m/a.yaml: Widget a: the cluster has no kind "Widget" in "example.com/v1"',
-  ),
-  unhealthy("kubelet on own", "no Service has the IP of its clusterDNS, 10.96.0.53"),
+  { ...unhealthy("manifests", "Widget a: no such kind"), cause: "AwaitsInstallation" as const },
 ])("$code waits for the user's next step, with what may follow from it: $message", (error) => {
   const consequence = unhealthy("kubelet on other", "it does not respond");
   expect(codes(error, consequence)).toEqual([]);

@@ -11,10 +11,6 @@ const awaited: readonly ProblemCode[] = [
   "NodesUninitialized",
 ];
 
-/** A CRD, a webhook's server or a DNS Service is yet to be installed. */
-const AWAITS_INSTALLATION =
-  /^manifests .*(the cluster has no kind|failed calling webhook)|no Service has the IP of its clusterDNS/;
-
 /** These never follow from something that is awaited. */
 const independent: readonly ProblemCode[] = [
   "NodeCannotStartPods",
@@ -26,10 +22,10 @@ const independent: readonly ProblemCode[] = [
 
 /** @param ownNodes the names of this machine's nodes */
 export function failuresAmong(errors: readonly Problem[], ownNodes: readonly string[]): Problem[] {
-  const isAwaited = ({ code, message }: Problem): boolean =>
+  const isAwaited = ({ code, subject, cause }: Problem): boolean =>
     awaited.includes(code) ||
-    (code === "ComponentUnhealthy" && AWAITS_INSTALLATION.test(message)) ||
-    (code === "NodeNotReady" && !ownNodes.some((name) => message.startsWith(`node ${name} `)));
+    cause === "AwaitsInstallation" ||
+    (code === "NodeNotReady" && !ownNodes.includes(subject));
   // A machine that is off also makes its components unhealthy, and may have the DNS pods.
   return errors.some(isAwaited)
     ? errors.filter(({ code }) => independent.includes(code))

@@ -12,6 +12,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DNS_SERVICE_NAME } from "../model/dns-slice.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { remedy, startRemedy } from "../model/remedy.ts";
+import { componentProblem } from "./report.ts";
 import { disabledControllerProblems } from "./settings.ts";
 
 /** Milliseconds. */
@@ -94,11 +95,13 @@ export async function dnsProblems(
         return isUsual
           ? [{ ...problem("DnsFailing", name, "its Service does not exist"), remedy: recreate }]
           : [
-              problem(
-                "ComponentUnhealthy",
-                `kubelet on ${node}`,
-                `no Service has the IP of its clusterDNS, ${clusterDns}`,
-              ),
+              componentProblem({
+                name: "kubelet",
+                node,
+                healthy: false,
+                message: `no Service has the IP of its clusterDNS, ${clusterDns}`,
+                cause: "AwaitsInstallation",
+              }),
             ];
       // A server of the user's may admit only pods.
       if (!isUsual || (code === "ETIMEOUT" && (await mayBeFiltered(api, cluster)))) return [];
@@ -180,4 +183,11 @@ export async function examineComponents(
     dnsProblems(api, cluster, components),
   ]);
   return { components, problems: problems.flat() };
+}
+
+declare module "../model/distribution.ts" {
+  interface Distribution {
+    /** Compares what the processes report with the cluster's objects, for `status`. */
+    readonly examineComponents: typeof examineComponents;
+  }
 }

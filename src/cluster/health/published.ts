@@ -77,7 +77,7 @@ function repairOf({ name, message }: ComponentHealth): string {
 function componentProblem(row: ComponentHealth): Problem {
   const { name, node, message } = row;
   const found = problem("ComponentUnhealthy", node ? `${name} on ${node}` : name, message);
-  return { ...found, remedy: repairOf(row) };
+  return { ...found, subject: name, remedy: repairOf(row) };
 }
 
 /** @param now in milliseconds since the epoch */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { EtcdSettings } from "../model/spec.ts";
-import { explainFullEtcd, isFullEtcd, repairOf } from "./repairs.ts";
+import { explainFullEtcd, repairOf } from "./repairs.ts";
 
 const full = new Error("etcdserver: mvcc: database space exceeded");
 const explain = (error: Error, free: number, etcd?: EtcdSettings) =>
@@ -8,8 +8,6 @@ const explain = (error: Error, free: number, etcd?: EtcdSettings) =>
 
 test("a start that fails at the built-in etcd's quota names the flag that raises it", () => {
   expect(explain(full, 2 ** 30)).toMatch(/reached its quota.*up --detach --etcd-quota SIZE/);
-  expect(isFullEtcd(new Error(explain(full, 2 ** 30)))).toBe(true);
-  expect(isFullEtcd(full)).toBe(false);
 });
 
 test("a start that fails at an external etcd's quota names the etcdctl commands", () => {
@@ -23,6 +21,6 @@ test("a full disk and other errors are not blamed on the quota", () => {
 });
 
 test("a wiped etcd's remedy starts with an export", () => {
-  const message = "it does not have the cluster's objects";
-  expect(repairOf({ name: "etcd", message }, undefined)).toStartWith("export the objects");
+  const row = { name: "etcd", message: "", cause: "ObjectsLost" } as const;
+  expect(repairOf(row, undefined)).toStartWith("export the objects");
 });

@@ -27,13 +27,14 @@ const quotaRemedy = (etcd: EtcdSettings | undefined): string =>
 
 /** @param etcd undefined for the built-in etcd */
 export function repairOf(
-  { name, message }: Pick<ComponentStatus, "name" | "message">,
+  { name, message, cause }: Pick<ComponentStatus, "name" | "message" | "cause">,
   etcd: EtcdSettings | undefined,
 ): string | undefined {
-  if (name === "control-plane" && message.startsWith("could not start"))
+  if (name === "control-plane" && cause === "StartFailed")
     return "fix that cause; the replica then starts by itself within 30 s, and a majority serves without it";
-  if (name === "etcd" && message.includes("does not have the cluster's objects"))
+  if (cause === "ObjectsLost")
     return "export the objects with kubectl before you stop the cluster, since the API server's cache may hold the last copy; then restore etcd's data, or create a cluster from a backup with 'kubun restore FILE --name NEW'";
+  // The name of etcd's own alarm.
   if (name !== "etcd" || !message.includes("NOSPACE")) return undefined;
   return etcd
     ? quotaRemedy(etcd)
@@ -48,11 +49,8 @@ function freeSpace(path: string): number {
   return bavail * bsize;
 }
 
-const QUOTA_REACHED = "etcd has reached its quota";
-
-/** Whether `explainFullEtcd` made this error, possibly in another process. */
-export const isFullEtcd = (error: unknown): boolean =>
-  error instanceof Error && error.message.includes(QUOTA_REACHED);
+/** The same start would fail again, and the message names the one that works. */
+export class FullEtcdError extends UsageError {}
 
 /**
  * Explains a start that failed at etcd's quota. Returns undefined for other errors, including a
@@ -64,8 +62,8 @@ export function explainFullEtcd(
   dataDir: string,
   etcd: EtcdSettings | undefined,
   freeBytes = freeSpace,
-): UsageError | undefined {
+): FullEtcdError | undefined {
   if (!message.includes("database space exceeded")) return undefined;
   if (!etcd && freeBytes(dataDir) < MIN_FREE_SPACE) return undefined;
-  return new UsageError(`${QUOTA_REACHED} (${message}): ${quotaRemedy(etcd)}`);
+  return new FullEtcdError(`etcd has reached its quota (${message}): ${quotaRemedy(etcd)}`);
 }

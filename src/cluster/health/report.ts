@@ -16,9 +16,13 @@ export function nodeRows(nodes: readonly core.Node[], pods: readonly core.Pod[])
   }));
 }
 
-export function componentProblem({ name, node, healthy, message }: ComponentStatus): Problem {
-  const subject = node ? `${name} on ${node}` : name;
-  return problem(healthy ? "ComponentRemoved" : "ComponentUnhealthy", subject, message);
+export function componentProblem(
+  row: Pick<ComponentStatus, "name" | "node" | "healthy" | "message" | "cause">,
+): Problem {
+  const { name, node, healthy, message, cause } = row;
+  const code = healthy ? "ComponentRemoved" : "ComponentUnhealthy";
+  const found = problem(code, node ? `${name} on ${node}` : name, message);
+  return { ...found, subject: name, ...(cause && { cause }) };
 }
 
 /** Removes the problems that several replicas or checks have found alike. */
@@ -41,11 +45,7 @@ export function withoutRemovedNodes(
   nodes: readonly core.Node[],
 ): ComponentStatus[] {
   const names = new Set(nodes.map(({ metadata }) => metadata.name));
-  const isOfRemoved = (notice: string): boolean => {
-    const name = /^node (\S+) is stopped:/.exec(notice)?.[1];
-    return name !== undefined && !names.has(name);
-  };
-  return rows.filter(({ message }) => !message.split("; ").every(isOfRemoved));
+  return rows.filter(({ stoppedNodes }) => stoppedNodes?.some((name) => names.has(name)) ?? true);
 }
 
 /**

@@ -35,7 +35,9 @@ export interface Verdict {
 export const failsStart = ({ isIncomplete, failures }: Verdict): boolean =>
   isIncomplete || failures.length > 0;
 
-export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed: boolean }> {
+export async function fetchVerdict(
+  cluster: ClusterFile,
+): Promise<Verdict & { hasFailed: boolean }> {
   const [{ components, problems }, routing] = await Promise.all([
     fetchHealth(cluster),
     routingProblems(cluster),
@@ -63,11 +65,11 @@ export async function waitUntilHealthy(
 ): Promise<Verdict> {
   // Its user installs the pod network after `up`, which says so.
   if (cluster.network?.name === "none")
-    return { ...(await judge(cluster)), errors: [], failures: [], isIncomplete: false };
+    return { ...(await fetchVerdict(cluster)), errors: [], failures: [], isIncomplete: false };
   const began = performance.now();
   let settledSince: number | undefined;
   for (;;) {
-    const verdict = await judge(cluster);
+    const verdict = await fetchVerdict(cluster);
     const isSilent = verdict.errors.some(({ code }) => code === "NotResponding");
     if (isSilent && !isRunning(cluster) && !isSupervised(cluster)) return verdict;
     const now = performance.now();

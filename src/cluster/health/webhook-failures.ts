@@ -31,7 +31,7 @@ export async function withWebhookFailures(
   });
   const problems = (failures as WebhookFailure[]).map(async (failure) => {
     const { kind, name, webhook, count, error } = failure;
-    const isKnown = known.some(({ message }) => message.includes(`${kind} ${name} `));
+    const isKnown = known.some(({ subject }) => subject.split(" or ").includes(`${kind} ${name}`));
     if (isKnown || !(await isCurrent(api, failure))) return [];
     const subject = webhook ? `webhook ${webhook}` : "conversion webhook";
     const why = `its last ${count} calls failed: ${error}`;

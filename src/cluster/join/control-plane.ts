@@ -50,13 +50,8 @@ import type { EtcdSettings } from "../model/spec.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import type { DiscoveryResult } from "./discovery.ts";
-import {
-  createExclusively,
-  type JoinNodeOptions,
-  networkProblem,
-  resolveNodeAddress,
-  storedOptions,
-} from "./enroll.ts";
+import { createExclusively, networkProblem, resolveNodeAddress } from "./enroll.ts";
+import { type JoinNodeOptions, storedOptions } from "./worker-dir.ts";
 
 function unpack(dir: DataDir, { files }: Bundle): void {
   for (const [path, content] of Object.entries(files)) {

@@ -10,36 +10,26 @@ import { nodes, resource } from "../../client/resources.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { bearerOf, isOwnCa, type JoinToken } from "../credentials/tokens/text.ts";
 import { removeSharedDir } from "../machine/changes.ts";
-import { cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
+import type { UsedCidr } from "../machine/claims.ts";
 import { lockNetworkAllocation } from "../machine/neighbours.ts";
 import { chooseAddress, uplinkWithAddress } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { explainFullDisk } from "../model/full-disk.ts";
 import { nodeHome } from "../model/node-layout.ts";
-import type { NodeFlags } from "../model/node-spec.ts";
 import { withOfflineFallback } from "../model/offline.ts";
 import { remedy, stopRemedy } from "../model/remedy.ts";
 import { createNode } from "../node/registration.ts";
 import { type DiscoveryResult, discover } from "./discovery.ts";
-import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
-
-/** What the user chose for this machine. */
-export type JoinNodeOptions = NodeFlags &
-  Pick<ClusterFile, "owner" | "mtu"> & {
-    runtime?: "embedded" | "containerd";
-    containerRuntimeEndpoint?: string;
-  };
-
-/** The options as cluster.json stores them. */
-export const storedOptions = ({
-  containerRuntimeEndpoint,
-  ...options
-}: JoinNodeOptions): Partial<ClusterFile> =>
-  containerRuntimeEndpoint
-    ? { ...options, runtime: "external", runtimeEndpoint: containerRuntimeEndpoint }
-    : options;
+import {
+  type JoinNodeOptions,
+  nodeSettingsOf,
+  openSession,
+  storedOptions,
+  type WorkerFile,
+  withSettings,
+} from "./worker-dir.ts";
 
 /**
  * Explains why the cluster's CIDRs conflict with this machine's. A wider route, such as a VPN's to
@@ -104,9 +94,6 @@ export async function enroll(
   options: JoinNodeOptions,
 ): Promise<{ isNewNode: boolean }> {
   const { ca, settings } = discovery;
-  const problem =
-    multiMachineConflict(settings) ?? networkProblem(settings, cidrsUsedOnMachine(undefined));
-  if (problem) throw new UsageError(problem);
   const worker = {
     ca,
     settings,

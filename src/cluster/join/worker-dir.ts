@@ -6,6 +6,7 @@ import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
+import type { NodeFlags } from "../model/node-spec.ts";
 import { labelsAndTaints } from "../model/node-spec.ts";
 import { ClusterConnection } from "./connection.ts";
 import { NodeIdentity } from "./identity.ts";
@@ -29,6 +30,22 @@ export function withSettings(cluster: WorkerFile, settings: ClusterSettings): Wo
     worker: { ...cluster.worker, settings },
   };
 }
+
+/** What the user chose for this machine. */
+export type JoinNodeOptions = NodeFlags &
+  Pick<ClusterFile, "owner" | "mtu"> & {
+    runtime?: "embedded" | "containerd";
+    containerRuntimeEndpoint?: string;
+  };
+
+/** The options as cluster.json stores them. */
+export const storedOptions = ({
+  containerRuntimeEndpoint,
+  ...options
+}: JoinNodeOptions): Partial<ClusterFile> =>
+  containerRuntimeEndpoint
+    ? { ...options, runtime: "external", runtimeEndpoint: containerRuntimeEndpoint }
+    : options;
 
 export const nodeSettingsOf = ({
   worker,

@@ -9,22 +9,24 @@ import { MEMBERSHIP_FILE, readMembership } from "../control-plane/machines/membe
 import { readMachineRecords } from "../control-plane/machines/records.ts";
 import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
 import { isOwnCa } from "../credentials/tokens/text.ts";
+import { resolveContextOf } from "../facts/context.ts";
+import { checkNodeArguments } from "../facts/node-arguments.ts";
+import { diskProblems } from "../health/data-dir.ts";
 import { enrollControlPlane, rejoinControlPlane } from "../join/control-plane.ts";
 import { abandonJoin } from "../join/control-plane-leave.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { isError } from "../model/finding.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { sudoUser } from "../model/owner.ts";
 import { remedy } from "../model/remedy.ts";
 import { interactiveStopOptions } from "../node/stop-pods.ts";
 import { Checklist } from "../processes/checklist.ts";
 import { deleteData } from "../purge.ts";
+import { resolveSpec } from "../spec/resolve.ts";
 import { takeDown } from "../take-down.ts";
-import { checkDiskSpace } from "./checks.ts";
 import { dataDirInUseError, type JoinRequest } from "./join-worker.ts";
-import { resolveLocalSpec } from "./launch.ts";
-import { checkNodeArguments } from "./node-arguments.ts";
 import { type Reporter, up } from "./up.ts";
 
 /**
@@ -72,8 +74,10 @@ async function handleRejoin(
     );
   const discovery = await discover(server, token);
   await checkNodeArguments(nodeOptions, discovery.settings);
-  resolveLocalSpec(dir, stored, nodeOptions);
-  checkDiskSpace(dir);
+  resolveSpec(stored, nodeOptions, resolveContextOf(dir, stored));
+  // Its etcd member would wait forever for space to store the leader's data.
+  const full = diskProblems(dir).find(isError);
+  if (full) throw new UsageError(`${full.message} (${full.code}): ${full.remedy}`);
   await rejoinControlPlane(dir, stored, { server, token, discovery }, () =>
     takeDown(dir, interactiveStopOptions()),
   );

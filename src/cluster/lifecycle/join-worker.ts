@@ -8,29 +8,33 @@ import {
   storedGeneration,
 } from "../control-plane/machines/server-list.ts";
 import type { JoinToken } from "../credentials/tokens/text.ts";
-import { checkServer, discover } from "../join/discovery.ts";
-import type { JoinNodeOptions } from "../join/enroll.ts";
-import { checkSameCluster, enroll, reenroll, storedOptions } from "../join/enroll.ts";
+import { resolveContextOf } from "../facts/context.ts";
+import { checkServer, type DiscoveryResult, discover } from "../join/discovery.ts";
+import { checkSameCluster, enroll, reenroll } from "../join/enroll.ts";
 import { tryDeregister } from "../join/leave.ts";
-import { isWorker, type WorkerFile, withSettings } from "../join/worker-dir.ts";
-import { enableRuntimeFs } from "../machine/runtime-fs.ts";
+import {
+  isWorker,
+  type JoinNodeOptions,
+  type WorkerFile,
+  withSettings,
+} from "../join/worker-dir.ts";
 import type { MainProcess } from "../main-process.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { startRemedy } from "../model/remedy.ts";
-import type { ResolvedSpec } from "../model/spec.ts";
 import { sudoUser } from "../model/user.ts";
+import type { StartRequest } from "../plan/facts.ts";
+import type { Start } from "../plan/intent.ts";
 import { Checklist } from "../processes/checklist.ts";
-import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
+import { cancelRestart } from "../processes/supervisor.ts";
 import { deleteData } from "../purge.ts";
-import { resetLines } from "../spec/describe.ts";
+import { resolveSpec } from "../spec/resolve.ts";
 import { takeDown } from "../take-down.ts";
-import { Decision } from "./decision.ts";
-import { launch, resolveLocalSpec } from "./launch.ts";
+import { accept, makePlan } from "./accepted-plan.ts";
+import { launch } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
-import { recordProxyMode } from "./proxy-mode.ts";
-import type { Start } from "./start-request.ts";
-import { isRunningAndResponsive, readAfterStart } from "./version.ts";
+import { prepareNode } from "./prepare-node.ts";
+import { isRunningAndResponsive, waitForStart } from "./running.ts";
 
 export type JoinRequest = WorkerRequest & LaunchOptions;
 
@@ -53,111 +57,6 @@ async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   // Delete the Node only if this join created it.
   if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
   await deleteData(dir, true);
-}
-
-const mainProcess = (
-  { dir, verbosity = 0 }: JoinRequest,
-  spec: ResolvedSpec,
-  onReady: () => Promise<void>,
-): MainProcess => ({
-  dir,
-  command: "join",
-  plan: { spec, kubeconfig: "", verbosity },
-  onReady,
-});
-
-/** Throws a UsageError for a token or a server with which this machine cannot join. */
-async function firstJoinOf({ dir, server, token, nodeOptions }: WorkerRequest) {
-  if (!server || !token)
-    throw new UsageError(
-      "a first join needs a URL and --token: 'kubun token create' on the control plane prints the line",
-    );
-  const discovery = await discover(server, token);
-  const { settings } = discovery;
-  const spec = {
-    ...resolveLocalSpec(dir, undefined, {}),
-    ...settings,
-    ...storedOptions(nodeOptions),
-  };
-  const start: Start = {
-    way: "worker",
-    dir,
-    stored: undefined,
-    spec,
-    request: nodeOptions,
-    joins: { server, settings },
-  };
-  return { server, token, discovery, start };
-}
-
-function restartOf(
-  { dir, server, token, nodeOptions }: WorkerRequest,
-  stored: WorkerFile,
-  runState?: "running",
-): Start {
-  if (token) checkSameCluster(stored, token);
-  // A --node-ip that equals the node's current address does not count as a changed setting.
-  const { nodeIp } = nodeOptions;
-  const saved = nodeIp === stored.worker.address ? { ...stored, nodeIp } : stored;
-  const spec = resolveLocalSpec(dir, saved, nodeOptions, runState);
-  const joins = { server: server ?? stored.server, settings: stored.worker.settings };
-  return { way: "worker", dir, stored, spec, request: nodeOptions, joins };
-}
-
-/** What `join` would decide once the node is stopped. */
-export async function previewJoin(join: WorkerRequest): Promise<Decision> {
-  const stored = join.dir.read();
-  if (stored && !isWorker(stored)) throw dataDirInUseError(join.dir);
-  const start = stored ? restartOf(join, stored) : (await firstJoinOf(join)).start;
-  return new Decision({ ...start, isPreview: true }).run();
-}
-
-async function decide(start: Start): Promise<Decision> {
-  const decision = await new Decision(start).run();
-  for (const warning of decision.warnings) process.stderr.write(`${warning}\n`);
-  decision.printRows();
-  return decision;
-}
-
-/**
- * Records the cluster's new settings for the next start of a node that runs.
- * @throws UsageError if the node could not start with them
- */
-export async function acceptSettings(dir: DataDir, settings: ClusterSettings): Promise<void> {
-  const stored = withSettings(dir.read() as WorkerFile, settings);
-  const start = restartOf({ dir, nodeOptions: {} }, stored);
-  const { facts } = await decide(start);
-  dir.update((record) => withSettings(record as WorkerFile, settings));
-  await recordProxyMode(dir, start.spec, facts!);
-}
-
-async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
-  const { dir, nodeOptions } = join;
-  const { server, token, discovery, start } = await firstJoinOf(join);
-  const { facts } = await decide(start);
-  const checklist = new Checklist();
-  const { isNewNode } = await checklist
-    .run("TLS bootstrap", () =>
-      enroll(dir, server, token, discovery, {
-        runtime: "embedded",
-        owner: sudoUser(),
-        ...nodeOptions,
-      }),
-    )
-    .finally(() => checklist.close());
-  let wasReady = false;
-  try {
-    if (facts?.overlay) enableRuntimeFs(dir);
-    const spec = resolveLocalSpec(dir, dir.read(), {});
-    if (facts) await recordProxyMode(dir, spec, facts);
-    const main = mainProcess(join, spec, () => {
-      wasReady = true;
-      return onReady();
-    });
-    return await launch(main, undefined, join.detach);
-  } finally {
-    if (!wasReady) await undoJoin(dir, isNewNode);
-  }
 }
 
 /**
@@ -183,40 +82,103 @@ const hasNewerGeneration = async (dir: DataDir, { server, worker }: WorkerFile):
   (await fetchGeneration(server, worker.ca).catch(() => 0)) >
   storedGeneration(dir.file(SERVERS_FILE));
 
-async function restart(
-  join: JoinRequest,
-  stored: WorkerFile,
-  onReady: () => Promise<void>,
-): Promise<number> {
-  const { dir, server = stored.server, token } = join;
-  const isUp = await isRunningAndResponsive(stored);
-  const start = restartOf(join, stored, isUp ? "running" : undefined);
-  const { spec } = start;
-  const changesServer =
-    server !== stored.server ||
-    (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
-  if (isUp && !changesServer) {
-    if (token) await reenroll(dir, stored, token);
-    process.stdout.write(`already running (process ${stored.pid})\n`);
-    await onReady();
-    return 0;
+/** @throws UsageError for a token or a server with which this machine cannot join */
+export async function joinRequestOf({
+  dir,
+  server,
+  token,
+  nodeOptions: settings,
+}: WorkerRequest): Promise<{ request: StartRequest; discovery?: DiscoveryResult }> {
+  const stored = dir.read();
+  if (stored) {
+    if (!isWorker(stored)) throw dataDirInUseError(dir);
+    if (token) checkSameCluster(stored, token);
+    const joins = {
+      server: server ?? stored.server,
+      settings: stored.worker.settings,
+      hasToken: token !== undefined,
+      isNewServer:
+        server !== undefined &&
+        (server !== stored.server || (await hasNewerGeneration(dir, stored))),
+    };
+    return { request: { role: "worker", settings, joins } };
   }
-  if (isUp && !isSupervised(stored))
+  if (!server || !token)
     throw new UsageError(
-      `the node runs in the foreground or as a service, with the server ${stored.server}: for a service, pass the URL to 'kubun install join'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
+      "a first join needs a URL and --token: 'kubun token create' on the control plane prints the line",
     );
-  const { facts } = await decide(start);
-  if (changesServer) await switchServer(server, dir, stored);
-  if (token) await reenroll(dir, { ...stored, server }, token);
-  if (facts) await recordProxyMode(dir, spec, facts);
-  for (const line of resetLines(stored, spec)) process.stdout.write(`${line}\n`);
-  return launch(mainProcess(join, spec, onReady), stored, join.detach || isUp);
+  const discovery = await discover(server, token);
+  const joins = { server, settings: discovery.settings };
+  return { request: { role: "worker", settings, joins }, discovery };
+}
+
+const warn = (text: string): void => void process.stderr.write(`${text}\n`);
+
+/**
+ * Records the cluster's new settings for the next start of a node that runs.
+ * @throws UsageError if the node could not start with them
+ */
+export async function acceptSettings(dir: DataDir, settings: ClusterSettings): Promise<void> {
+  const joins = { server: dir.read()!.server!, settings };
+  const planned = await makePlan(dir, { role: "worker", settings: {}, joins, handOver: "now" });
+  const start = accept(planned, warn);
+  dir.update((record) => withSettings(record as WorkerFile, settings));
+  await prepareNode(dir, start);
+}
+
+/** Resolves with whether it has created the Node. */
+async function enrollFirstTime(
+  { dir, server, token }: JoinRequest,
+  discovery: DiscoveryResult,
+  { settings }: Start,
+): Promise<boolean> {
+  const options = { runtime: "embedded", owner: sudoUser(), ...settings } as JoinNodeOptions;
+  const checklist = new Checklist();
+  const { isNewNode } = await checklist
+    .run("TLS bootstrap", () => enroll(dir, server!, token!, discovery, options))
+    .finally(() => checklist.close());
+  return isNewNode;
 }
 
 /** Resolves with the exit code. */
 export async function joinWorker(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
-  const stored = await readAfterStart(join.dir);
-  if (!stored) return joinFirstTime(join, onReady);
-  if (!isWorker(stored)) throw dataDirInUseError(join.dir);
-  return restart(join, stored, onReady);
+  const { dir, token, verbosity = 0 } = join;
+  await waitForStart(dir);
+  const before = dir.read();
+  const wasUp = isWorker(before) && (await isRunningAndResponsive(before));
+  const { request, discovery } = await joinRequestOf(join);
+  const planned = await makePlan(dir, request);
+  const start = accept(planned, warn);
+  const stored = start.stored as WorkerFile;
+  let undo: (() => Promise<void>) | undefined;
+  await using _ = { [Symbol.asyncDispose]: async () => undo?.() };
+  for (const action of planned.plan.actions) {
+    if (action.kind === "switch-server") await switchServer(action.server, dir, stored);
+    else if (action.kind === "prepare-node") await prepareNode(dir, start);
+    else if (action.kind === "enroll" && !discovery)
+      await reenroll(dir, { ...stored, server: request.joins!.server }, token!);
+    else if (action.kind === "enroll") {
+      const isNewNode = await enrollFirstTime(join, discovery!, start);
+      undo = () => undoJoin(dir, isNewNode);
+    }
+  }
+  if (start.process === "keep") {
+    process.stdout.write(`already running (process ${stored.pid})\n`);
+    await onReady();
+    return 0;
+  }
+  // The enrollment has added the node's name and address.
+  const spec = discovery
+    ? resolveSpec(dir.read(), {}, resolveContextOf(dir, dir.read()))
+    : start.spec;
+  const main: MainProcess = {
+    dir,
+    command: "join",
+    plan: { spec, kubeconfig: "", verbosity },
+    onReady() {
+      undo = undefined;
+      return onReady();
+    },
+  };
+  return await launch(main, start.stored, join.detach || wasUp);
 }

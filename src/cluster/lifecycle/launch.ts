@@ -1,14 +1,12 @@
 // Runs the main process with a plan, and goes back to the saved spec if that fails.
 
-import { existsSync } from "node:fs";
-import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { deferJitUntilReady } from "../../platform/runtime/jit.ts";
 import { undoChange } from "../change/transaction.ts";
 import { loadControlPlane } from "../control-plane/load.ts";
-import { isFullEtcd } from "../health/repairs.ts";
+import { lastKubeconfig, resolveContextOf } from "../facts/context.ts";
+import { FullEtcdError } from "../health/repairs.ts";
 import type { MainProcess, PreloadedProcess } from "../main-process.ts";
 import {
   detach,
@@ -19,8 +17,9 @@ import {
 } from "../main-process.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
+import { hasOtherEtcd } from "../model/manifest-edits.ts";
 import { setTargetCluster, startRemedy } from "../model/remedy.ts";
-import { type ResolvedSpec, type SpecValues, specSettings } from "../model/spec.ts";
+import { specSettings } from "../model/spec.ts";
 import { specToValues } from "../model/spec-values.ts";
 import { withoutOperation } from "../model/transitions.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
@@ -31,37 +30,16 @@ import { resolveSpec } from "../spec/resolve.ts";
 import type { StartPlan } from "../steps/start.ts";
 import { settle } from "./settle.ts";
 
-/** @param runState set if the main process runs and responds */
-export function resolveLocalSpec(
-  dir: DataDir,
-  stored: ClusterFile | undefined,
-  request: SpecValues,
-  runState?: "running" | "detached",
-): ResolvedSpec {
-  return resolveSpec(stored, request, {
-    path: dir.path,
-    state: runState ?? (stored?.pid === undefined ? "stopped" : "containers"),
-    nodeName: nodeNameOf(),
-    isRuntimeSocketMissing:
-      !runState && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
-  });
-}
-
-/** Returns the kubeconfig path of the last start, unless its directory is gone. */
-export const lastKubeconfig = (dir: DataDir, stored: ClusterFile | undefined): string =>
-  stored?.kubeconfig && existsSync(dirname(stored.kubeconfig))
-    ? stored.kubeconfig
-    : dir.file("admin.kubeconfig");
-
 async function savedPlan(dir: DataDir, verbosity: number): Promise<StartPlan> {
   await settle(dir, { kind: "restart" }, () => {});
   const stored = dir.read();
   if (!stored) throw new UsageError(`no cluster in ${dir.path}`);
   checkEncryption(stored, stored, dir);
   return {
-    spec: resolveLocalSpec(dir, stored, {}),
+    spec: resolveSpec(stored, {}, resolveContextOf(dir, stored)),
     kubeconfig: lastKubeconfig(dir, stored),
     verbosity,
+    savesWayBack: !hasOtherEtcd(dir.path),
     ignoredEdits: await editsToIgnore(stored, dir, "crash"),
   };
 }
@@ -100,7 +78,7 @@ export async function runDetached(
     // The failed start has tried this too. The plan must not have the new settings.
     await undoChange(dir);
     const saved = await savedPlan(dir, change.earlierVerbosity);
-    return { ...saved, change: { ...change, isUndo: true } };
+    return { ...saved, savesWayBack: false, change: { ...change, isUndo: true } };
   });
 }
 
@@ -170,8 +148,7 @@ export async function launch(
       );
       await startWithSavedSpec(main.command, dir, plan.verbosity).catch(reportUndoFailure);
     }
-    // The same command would fail again, and the error names the one that works.
-    if (!wasRunning && isFullEtcd(error)) throw error;
+    if (!wasRunning && error instanceof FullEtcdError) throw error;
     const after = dir.read();
     throw after ? appendToError(error, describeState(dir, stored, after)) : error;
   }

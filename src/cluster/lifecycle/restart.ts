@@ -1,16 +1,21 @@
 // The command's part in a change of a running cluster. The new main process does the change, and
 // this reports how it has ended.
 
-import { failuresAfterChange, preventsPods } from "../change/hand-over.ts";
+import { failuresAfterChange, hasBrokenComponent, preventsPods } from "../change/hand-over.ts";
+import { storedPeers } from "../control-plane/machines/admin.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
+import { fetchVerdict } from "../health/wait.ts";
 import { detach, type MainProcess, type PreloadedProcess, StartAborted } from "../main-process.ts";
 import { type Change, UnhealthyChange } from "../model/change.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
 import type { Problem } from "../model/problems.ts";
 import { remedy } from "../model/remedy.ts";
+import { specSettings } from "../model/spec.ts";
 import { clusterTitle } from "../model/title.ts";
+import type { Start } from "../plan/intent.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { changedKeys } from "../spec/changes.ts";
-import { copyWarnings, differsFromCopy, rejectEdits } from "../spec/copies.ts";
+import { copyWarnings, differsFromCopy, editedInputs, rejectEdits } from "../spec/copies.ts";
 import {
   appendToError,
   describeSettings,
@@ -18,14 +23,14 @@ import {
   reportUndoFailure,
   startWithSavedSpec,
 } from "./launch.ts";
+import { isRunningAndResponsive } from "./running.ts";
 import { settle } from "./settle.ts";
-import { isRunningAndResponsive } from "./version.ts";
 
 /** Milliseconds within which the terminal and a parent process deliver the same Ctrl-C. */
 const SAME_SIGNAL = 1000;
 
 /** The change cannot be cancelled, so the command stays to report its result. */
-export function finishDespiteInterrupt(): Disposable {
+function finishDespiteInterrupt(): Disposable {
   let first: number | undefined;
   const onInterrupt = (): void => {
     if (first === undefined)
@@ -75,7 +80,7 @@ async function describeOutcome(dir: DataDir, { earlier }: Change, cause: Error):
  * @param onUnhealthy receives the errors of components that have started with them, and failed
  * @throws an error that also describes the cluster's state, if the start has failed
  */
-export async function restartWithChange(
+async function restartWithChange(
   main: MainProcess,
   change: Change,
   onUnhealthy: (errors: readonly Problem[]) => void,
@@ -120,4 +125,48 @@ export async function restartWithChange(
   if (!(cause instanceof UnhealthyChange)) throw appendToError(cause, lines.join("\n"));
   process.stderr.write(`${lines.join("\n")}\n`);
   return 1;
+}
+
+/** The control plane machines that the change does not reach. Workers follow by themselves. */
+function unreachedMachines({ dir, plan }: MainProcess, { earlier, edited }: Change): string[] {
+  const isShared =
+    edited.length > 0 ||
+    changedKeys(earlier, plan.spec).some((key) => specSettings[key].scope === "cluster");
+  return isShared && readMembership(dir) ? Object.keys(storedPeers(dir)) : [];
+}
+
+/** Carries out the action "replace". Resolves with the exit code. */
+export async function replaceMainProcess(
+  main: MainProcess,
+  { stored, edits, differences, runningVerbosity = 0 }: Start,
+  report: { warn(text: string): void; notReady(dir: DataDir, errors: readonly Problem[]): void },
+  preloaded: PreloadedProcess | undefined,
+): Promise<number> {
+  const { dir, plan } = main;
+  const earlier = stored!;
+  // What worked before has to work afterwards. An upgrade, which has no differences, is not undone.
+  const health = differences.length > 0 ? await fetchVerdict(earlier) : undefined;
+  if (health) plan.mustStartPods = !health.errors.some(preventsPods);
+  const change = {
+    earlier,
+    earlierVerbosity: runningVerbosity,
+    edited: await editedInputs(plan.spec, dir.withEdits({ ignoredEdits: edits.ignored })),
+    wasWorking: health !== undefined && !hasBrokenComponent(health),
+  };
+  const unreached = unreachedMachines(main, change);
+  using _ = finishDespiteInterrupt();
+  const what = `to apply ${differences.join(", ")}`;
+  if (health)
+    process.stdout.write(
+      earlier.runtime === "none"
+        ? `restarting the control plane ${what}\n`
+        : `restarting the control plane, kubelets and add-ons ${what}; pods keep running\n`,
+    );
+  const onUnhealthy = (errors: readonly Problem[]): void => report.notReady(dir, errors);
+  const code = await restartWithChange(main, change, onUnhealthy, preloaded);
+  if (code === 0 && unreached.length > 0)
+    report.warn(
+      `The change does not reach the other control plane machines (${unreached.join(", ")}): give the same flags to 'kubun up' on each, one at a time.`,
+    );
+  return code;
 }

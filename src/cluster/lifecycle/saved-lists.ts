@@ -1,18 +1,19 @@
 import { resolve } from "node:path";
 import { isRemoval, itemName } from "../../api/options/list-edit.ts";
+import { pickValues } from "../facts/change-commands.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec, SpecValues } from "../model/spec.ts";
 import { specToValues } from "../model/spec-values.ts";
 import { nameOfSetting } from "../spec/changes.ts";
 import { mapSpecPaths } from "../spec/files.ts";
 import { editEntries, editedLists, itemsNamed, itemsOf, type ListEdits } from "../spec/lists.ts";
-import { pickValues } from "./change-commands.ts";
 
 /** A cluster's lists as the edits leave them, with absolute paths. */
 export async function editSavedLists(
   dir: DataDir,
   stored: ClusterSpec | undefined,
   edits: ListEdits = {},
+  say = (line: string): void => void process.stdout.write(`${line}\n`),
 ): Promise<SpecValues> {
   const entries = editEntries(edits);
   const keys = entries.map(([key]) => key);
@@ -23,6 +24,6 @@ export async function editSavedLists(
   for (const [key, edit] of entries)
     for (const name of edit.filter(isRemoval).map(itemName))
       if (!edit.includes("") && itemsNamed(itemsOf(saved[key]), name).length === 0)
-        process.stdout.write(`${nameOfSetting(key)} has no ${name} to remove\n`);
+        say(`${nameOfSetting(key)} has no ${name} to remove`);
   return editedLists(saved, edits);
 }

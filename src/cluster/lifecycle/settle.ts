@@ -1,14 +1,15 @@
 // Carries out what `nextStep` decides, before a command does its own work.
 
 import { versionOf } from "../../components/model/features.ts";
+import { migrateFiles } from "../../migrations/cluster/files.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
+import { checkOpenable } from "../facts/openable.ts";
 import { stepFor } from "../model/change.ts";
-import type { DataDir } from "../model/data-dir.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
 import type { AnyOperation, Intent } from "../model/next-step.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
 import { asWorking, withoutOperation } from "../model/transitions.ts";
-import { checkOpenable, migrateStopped } from "./openable.ts";
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -47,7 +48,9 @@ export async function settle(
 ): Promise<AnyOperation | undefined> {
   if (intent.kind === "start") await checkOpenable(dir);
   if (stepFor(dir, intent).action === "proceed") {
-    if (intent.kind === "start") await migrateStopped(dir);
+    const record = intent.kind === "start" ? dir.read() : undefined;
+    // So that the probes of the start see today's format.
+    if (record && !isRunning(record)) await migrateFiles(record, dir);
     return undefined;
   }
   checkMayChange(dir.read());

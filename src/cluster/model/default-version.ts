@@ -5,15 +5,14 @@ import { environmentVariable } from "../../platform/process-info.ts";
 
 export const VERSION_VARIABLE = "KUBUN_KUBERNETES_VERSION";
 
-/**
- * Undefined if the variable is unset or empty. Throws UsageError for a version that is not
- * supported.
- */
-export function environmentVersion(): KubernetesVersion | undefined {
-  const text = environmentVariable(VERSION_VARIABLE);
+/** Undefined if it is unset or empty. Throws UsageError for a version that is not supported. */
+export function parseVersionVariable(text: string | undefined): KubernetesVersion | undefined {
   try {
     return text ? parseKubernetesVersion(text) : undefined;
   } catch (error) {
     throw new UsageError(`${VERSION_VARIABLE}=${text}: ${(error as Error).message}`);
   }
 }
+
+export const environmentVersion = (): KubernetesVersion | undefined =>
+  parseVersionVariable(environmentVariable(VERSION_VARIABLE));

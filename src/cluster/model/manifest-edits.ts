@@ -47,3 +47,7 @@ export function readManifestEdits(dataDir: string, component: string): ManifestE
     throw new Error(`${file} was written by a newer version of kubun`);
   return edits;
 }
+
+/** Whether the objects are in an etcd that kubun cannot read. */
+export const hasOtherEtcd = (dataDir: string): boolean =>
+  readManifestEdits(dataDir, "kube-apiserver")?.otherEtcd !== undefined;

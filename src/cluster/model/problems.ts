@@ -1,7 +1,9 @@
 // What can be wrong with a cluster. `status`, `doctor` and `up` all report from this table.
 
 import { UNINITIALIZED_TAINT } from "../../api/rules/well-known.ts";
+import type { Cause } from "../../platform/component.ts";
 import { urlPort } from "../../platform/url-port.ts";
+import type { Finding } from "./finding.ts";
 import { remedy, startRemedy, upgradeRemedy } from "./remedy.ts";
 
 export interface ProblemKind {
@@ -444,11 +446,12 @@ export const problemKinds = {
 
 export type ProblemCode = keyof typeof problemKinds;
 
-export interface Problem {
+/** A finding from this table. An earlier release reports no subject. */
+export interface Problem extends Finding {
   code: ProblemCode;
   severity: ProblemKind["severity"];
-  message: string;
   remedy: string;
+  cause?: Cause;
 }
 
 export function problem(code: ProblemCode, subject: string, detail = ""): Problem {
@@ -456,12 +459,13 @@ export function problem(code: ProblemCode, subject: string, detail = ""): Proble
   return {
     code,
     severity: kind.severity,
+    subject,
     message: kind.message(subject, detail),
     remedy: kind.remedy(subject, detail),
   };
 }
 
-export const isError = ({ severity }: Problem): boolean => severity === "error";
+export { isError } from "./finding.ts";
 
 /** A cluster of a later version may report a code that is not in this table. */
 export const preventsStart = ({ code }: Problem): boolean =>

@@ -5,6 +5,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import { itemName } from "../../api/options/list-edit.ts";
 import { withDefaults } from "../../api/options/settings.ts";
+import { parseKubernetesVersion } from "../../api/version.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import { cidrsOf, isIPv6Only, parseCidrPair } from "./dual-stack.ts";
 import type { Setting } from "./setting.ts";
@@ -81,6 +82,7 @@ export function specFromValues(values: SpecValues): ClusterSpec {
   const ownRuntime = all.runtime === "auto" ? "embedded" : all.runtime;
   return withoutUndefined<ClusterSpec>({
     ...plain,
+    kubernetesVersion: plain.kubernetesVersion && parseKubernetesVersion(plain.kubernetesVersion),
     podCidr: pods.primary,
     serviceCidr: services.primary,
     ipv6:

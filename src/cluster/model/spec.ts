@@ -6,7 +6,7 @@ import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/o
 import { bool, choice, integer, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
-import { DEFAULT_VERSION } from "../../api/version.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
 import { gatewayOptions } from "../../gateway/settings.ts";
 import { serviceLoadBalancing } from "../../proxy/settings.ts";
 import { registryOptions } from "../../registry/settings.ts";
@@ -71,9 +71,11 @@ export const specSettings = {
     hidden: true,
     isExclusive: true,
   }),
-  kubernetesVersion: clusterSetting("kubernetesVersion", "increase", {
+  kubernetesVersion: clusterSetting<KubernetesVersion | "latest">("kubernetesVersion", "increase", {
     ...kubernetesVersion,
-    help: `${kubernetesVersion.help}; an existing cluster is upgraded to it, one minor version at a time (default: the cluster's own; for a new one, ${DEFAULT_VERSION})`,
+    // What the word means depends on whether the cluster exists.
+    parse: (text) => (text === "latest" ? text : kubernetesVersion.parse(text)),
+    help: `${kubernetesVersion.help}; an existing cluster is upgraded to it, one minor version at a time, but never to latest (default: the cluster's own; for a new one, ${DEFAULT_VERSION})`,
     show: () => "",
   }),
   featureGates: clusterSetting("featureGates", "restart", {
@@ -280,6 +282,7 @@ export interface EtcdSettings {
 
 /** All settings of a cluster, as cluster.json stores them and as components read them. */
 export interface ClusterSpec extends SpecSettings {
+  kubernetesVersion?: KubernetesVersion;
   /** This and `serviceCidr` are IPv6 in an IPv6-only cluster, and IPv4 in all others. */
   podCidr: string;
   serviceCidr: string;

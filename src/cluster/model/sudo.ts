@@ -29,15 +29,17 @@ export const sudoCommand = (): string => commandLine(argsWithSelector(), true);
 export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
   cluster !== undefined && !runsAsRoot(cluster) && Boolean(cluster.name ?? cluster.rootless);
 
-/** @param reason such as "a node needs root" */
-export function needsRoot(reason: string): UsageError {
+/** The sentence that follows the reason why a command needs root. */
+export function sudoAdvice(): string {
   const subject = currentTargetCluster();
-  if (originalArgs()[0] === "up" && subject && isUsersCluster(storedCluster(subject)))
-    return new SpecError(
-      `${reason}. This cluster was created without root, and stays so: use sudo with another --name`,
-    );
-  return new SpecError(`${reason}. Run:\n  ${sudoCommand()}`);
+  return originalArgs()[0] === "up" && subject && isUsersCluster(storedCluster(subject))
+    ? "This cluster was created without root, and stays so: use sudo with another --name"
+    : `Run:\n  ${sudoCommand()}`;
 }
+
+/** @param reason such as "a node needs root" */
+export const needsRoot = (reason: string): UsageError =>
+  new SpecError(`${reason}. ${sudoAdvice()}`);
 
 /**
  * Throws UsageError if root runs the cluster and this user is not root. Its owner can read it, but

@@ -8,7 +8,7 @@ import {
 import { checkSupported, checkUpgrade, versionToFollow } from "./upgrade.ts";
 
 const peers = (...versions: string[]) =>
-  new Map(versions.map((version, i) => [`https://192.0.2.${i + 1}:6443`, version]));
+  Object.fromEntries(versions.map((version, i) => [`https://192.0.2.${i + 1}:6443`, version]));
 
 test("a version can be written with a v or a patch number", () => {
   expect(["1.36", "v1.36", "1.36.2", "v1.36.2"].map(parseKubernetesVersion)).toEqual([

@@ -9,9 +9,6 @@ import {
 } from "../../api/version.ts";
 import { type FeatureSpec, versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
-import { FORMAT } from "../../migrations/format.ts";
-import type { ClusterFile } from "./cluster-file.ts";
-import { readManifestEdits } from "./manifest-edits.ts";
 
 /**
  * Throws a UsageError for a cluster that another release of kubun recorded with a version that this
@@ -31,7 +28,7 @@ const next = (version: KubernetesVersion): KubernetesVersion | undefined =>
   kubernetesVersions[kubernetesVersions.indexOf(version) + 1];
 
 /** The versions of the cluster's other API servers as in /version, by URL. */
-export type PeerVersions = ReadonlyMap<string, string>;
+export type PeerVersions = Readonly<Record<string, string>>;
 
 /**
  * Throws a UsageError unless `to` is `from` or the version after it, and no other API server is
@@ -52,7 +49,7 @@ export function checkUpgrade(
     throw refuse(
       `the cluster has ${from} and is upgraded one minor version at a time: upgrade to ${next(from)} first`,
     );
-  for (const [server, version] of peers)
+  for (const [server, version] of Object.entries(peers))
     if (minorOf(version) < minorOf(from))
       throw refuse(
         `the API server at ${server} is still ${version}: restart kubun on that machine first`,
@@ -67,14 +64,4 @@ export const versionToFollow = (
   own: KubernetesVersion,
   peers: PeerVersions,
 ): KubernetesVersion | undefined =>
-  [...peers.values()].some((version) => minorOf(version) > minorOf(own)) ? next(own) : undefined;
-
-/**
- * Whether a start converts objects of which there is no other copy. A restored cluster has its
- * backup, and kubun cannot read those in an etcd that a kind cluster's manifest names.
- */
-export const needsWayBack = (dir: { path: string }, cluster: ClusterFile): boolean =>
-  cluster.format < FORMAT &&
-  cluster.server !== undefined &&
-  !cluster.worker &&
-  !readManifestEdits(dir.path, "kube-apiserver")?.otherEtcd;
+  Object.values(peers).some((version) => minorOf(version) > minorOf(own)) ? next(own) : undefined;

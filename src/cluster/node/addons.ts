@@ -4,7 +4,7 @@ import type { KubeletRun } from "../../components/kubelet/open.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
-import type { NodeContext } from "./context.ts";
+import type { NodeContext, NodeDescription } from "./context.ts";
 import type { PolicyAgent } from "./datapath.ts";
 import type { Networking, NetworkRequest } from "./networking.ts";
 import type { NodeRuntime } from "./runtime.ts";
@@ -42,4 +42,10 @@ export interface NodeAddons extends NetworkRequest {
   /** Set if they know that the node's /etc and /run are its own, although it is not isolated. */
   hasOwnRoot?: boolean;
   create(node: NodeParts): Promise<AddonComponents>;
+}
+
+declare module "../model/distribution.ts" {
+  interface NodeConventions {
+    addons(node: NodeDescription): Promise<NodeAddons>;
+  }
 }

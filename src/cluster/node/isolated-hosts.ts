@@ -66,7 +66,7 @@ export class IsolatedHosts implements NodeHosts {
     const isUp = initOf(cluster, index) !== undefined;
     const notice = stoppedNotice(cluster, index);
     if (notice && !isUp) this.#unplug(index);
-    if (notice) throw new HostStoppedError(notice);
+    if (notice) throw new HostStoppedError(notice, node);
     if (isUp) remountKubunFiles(index);
     else
       this.boot(index).catch((error: unknown) =>

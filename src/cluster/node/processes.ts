@@ -89,6 +89,10 @@ export class NodeProcesses implements Component {
     await Promise.all(this.#options.indexes.map(startOne));
   }
 
+  get stoppedNodes(): string[] {
+    return this.#group.stoppedNodes;
+  }
+
   notReady(): string | undefined {
     return this.#group.notReady();
   }

@@ -57,7 +57,14 @@ export interface ProcessSettings {
 }
 
 /** Thrown by `commandPrefix` while the user keeps a host off. That is no crash, and has no back-off. */
-export class HostStoppedError extends Error {}
+export class HostStoppedError extends Error {
+  readonly node: string;
+
+  constructor(message: string, node: string) {
+    super(message);
+    this.node = node;
+  }
+}
 
 export interface ProcessGroupOptions {
   dir: DataDir;
@@ -114,8 +121,7 @@ export class ProcessGroup {
   /** Readiness promises that carry over to a retried start. */
   readonly #pendingReadiness = new Map<number, PromiseWithResolvers<void>>();
   readonly #restarts = new Map<number, ReturnType<typeof setTimeout>>();
-  /** The messages of HostStoppedErrors. */
-  readonly #stoppedHosts = new Map<number, string>();
+  readonly #stoppedHosts = new Map<number, HostStoppedError>();
   #stopping = false;
 
   constructor(options: ProcessGroupOptions) {
@@ -213,9 +219,14 @@ export class ProcessGroup {
     this.#onExit(index, child, "ended");
   }
 
+  get stoppedNodes(): string[] {
+    return Array.from(this.#stoppedHosts.values(), ({ node }) => node);
+  }
+
   notReady(): string | undefined {
     const { indexes, name } = this.#options;
-    if (this.#stoppedHosts.size > 0) return [...this.#stoppedHosts.values()].join("; ");
+    const stopped = Array.from(this.#stoppedHosts.values(), ({ message }) => message);
+    if (stopped.length > 0) return stopped.join("; ");
     const missing = indexes.filter((index) => !this.#children.has(index)).map(name);
     return missing.length > 0 ? `exited, restarting: ${missing.join(", ")}` : undefined;
   }
@@ -248,16 +259,17 @@ export class ProcessGroup {
       return statuses;
     } catch (e) {
       const child = this.#children.get(index);
-      const message = child?.isReady
-        ? `does not answer: ${(e as Error).message}`
-        : (this.#stoppedHosts.get(index) ?? this.#startFailure(index) ?? "restarting");
+      const state = child?.isReady
+        ? { message: `does not answer: ${(e as Error).message}` }
+        : this.#whyNotRunning(index);
       const known = this.#lastStatuses.get(index) ?? [
         { name: command, node: "", version: "", address: "" },
       ];
       return known.map((row) => ({
         ...row,
         healthy: false,
-        message,
+        cause: undefined,
+        ...state,
         // The last known role may have passed to another candidate.
         address: electionRoles.includes(row.address) ? "" : row.address,
         // A successor that is still starting runs none of these components yet.
@@ -268,10 +280,14 @@ export class ProcessGroup {
     }
   }
 
-  /** Undefined once the process has been ready. */
-  #startFailure(index: number): string | undefined {
+  #whyNotRunning(index: number): Pick<ComponentStatus, "message" | "cause" | "stoppedNodes"> {
+    const stopped = this.#stoppedHosts.get(index);
+    if (stopped) return { message: stopped.message, stoppedNodes: [stopped.node] };
+    // A process that has been ready has not failed to start.
     const why = this.#lastStatuses.has(index) ? undefined : this.#exits.get(index)?.why;
-    return why && `could not start: ${why}`;
+    return why
+      ? { message: `could not start: ${why}`, cause: "StartFailed" }
+      : { message: "restarting" };
   }
 
   #title(index: number): string {
@@ -402,7 +418,7 @@ export class ProcessGroup {
         // For example, the disk is full or file descriptors ran out.
         if (!(error instanceof HostStoppedError))
           return this.#scheduleRestart(index, performance.now(), (error as Error).message);
-        this.#stoppedHosts.set(index, error.message);
+        this.#stoppedHosts.set(index, error);
         this.#exits.delete(index);
         this.#restartAfter(index, POLL_INTERVAL);
       }

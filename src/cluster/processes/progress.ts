@@ -67,6 +67,7 @@ export interface Failure {
   template?: string | undefined;
   /** Marks a transient failure that is worth a retry. */
   again?: boolean;
+  isFullEtcd?: boolean;
   /** Set if the components have started, but do not work. */
   problems?: readonly Problem[] | undefined;
 }

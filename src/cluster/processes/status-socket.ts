@@ -85,6 +85,8 @@ export function componentStatuses(
       healthy: why === undefined,
       message: why ?? "",
       ...(c.absence && { absence: c.absence }),
+      ...(c.cause && { cause: c.cause }),
+      ...(c.stoppedNodes?.length && { stoppedNodes: c.stoppedNodes }),
       ...(findings.length > 0 && { findings }),
       ...(c.clusterDns && { clusterDns: c.clusterDns }),
       version: c.externalVersion ?? VERSION,

@@ -5,6 +5,7 @@ import { hasTooOldNamespaces, TOO_OLD_TO_TAKE_OVER } from "../../migrations/clus
 import { selfCommand } from "../../platform/program.ts";
 import { namespaceProblems } from "../health/namespaces.ts";
 import {
+  canUseNamespaces,
   namespacesExist,
   runInNamespaces,
   stopNamespacedCluster,
@@ -22,7 +23,7 @@ function checkMayEnterHosts(): void {
 
 export const directAccess: ClusterAccess = {
   reachesMainProcess: () => true,
-  delegateUp: async () => undefined,
+  needsNamespaces: () => false,
   delegateDown: async () => false,
 
   async delegateHostCommand() {
@@ -36,14 +37,10 @@ const hasRecordedNamespaces = (cluster: ClusterFile | undefined): boolean =>
   namespacesOf(cluster).cgroup !== undefined;
 
 export const namespaceAccess: ClusterAccess = {
-  reachesMainProcess: (cluster) => isInClusterNamespaces() || !hasRecordedNamespaces(cluster),
+  reachesMainProcess: (cluster) =>
+    isInClusterNamespaces() || !hasRecordedNamespaces(cluster) || canUseNamespaces(cluster),
 
-  async delegateUp(up) {
-    if (isInClusterNamespaces()) return undefined;
-    if (up.spec.runtime === "none" && !hasRecordedNamespaces(up.dir.read())) return undefined;
-    const { upInNamespaces } = await import("./up-in-namespaces.ts");
-    return upInNamespaces(up);
-  },
+  needsNamespaces: (stored, spec) => spec.runtime !== "none" || hasRecordedNamespaces(stored),
 
   async delegateDown(dir, cluster, { gracePeriod }) {
     if (isInClusterNamespaces()) return false;

@@ -1,6 +1,5 @@
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
-import { isRoot } from "../model/user.ts";
 import { isolatedProvider } from "./isolated.ts";
 import { machineProvider } from "./machine.ts";
 import type { HostProvider } from "./provider.ts";
@@ -12,11 +11,12 @@ export function providerOf(cluster: Pick<ClusterFile, "isolateNodes" | "rootless
   return cluster.rootless ? rootlessProvider : machineProvider;
 }
 
-/** The provider with which this user starts `spec`. */
+/** The provider with which a user starts `spec`. */
 export function providerForStart(
   stored: ClusterFile | undefined,
   spec: ResolvedSpec,
+  isRoot: boolean,
 ): HostProvider {
-  const becomesRootless = !isRoot() && spec.runtime !== "none";
+  const becomesRootless = !isRoot && spec.runtime !== "none";
   return providerOf({ ...spec, rootless: becomesRootless ? {} : stored?.rootless });
 }

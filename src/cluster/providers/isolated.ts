@@ -45,6 +45,7 @@ export const isolatedProvider: HostProvider = {
       "{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --name NAME --detach'",
     join: "other machines cannot join a cluster with isolated nodes: create one without --isolate-nodes",
   },
+  hasOwnNodes: true,
   hasControlPlaneProcess: true,
 
   allocateCidrs(request) {

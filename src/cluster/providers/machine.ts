@@ -35,7 +35,7 @@ import { stopPods } from "../node/stop-pods.ts";
 import { directAccess } from "./access.ts";
 import type { CidrRequest, HostProvider } from "./provider.ts";
 
-function chooseCidrs({ stored, spec, request, reserved, isPreview }: CidrRequest): ChosenCidrs {
+function chooseCidrs({ stored, spec, request, reserved, isAfterStop }: CidrRequest): ChosenCidrs {
   const { podCidr, serviceCidr } = spec;
   // A cluster without a node does not route its CIDRs, so they cannot conflict.
   const hasNode = spec.runtime !== "none";
@@ -56,9 +56,9 @@ function chooseCidrs({ stored, spec, request, reserved, isPreview }: CidrRequest
   // conflicting routes.
   const bridgeExists = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
   // On the default network, none of them leads into the first node's CIDR.
-  const whileUp = isPreview && !spec.network ? nodePodCidrs.slice(0, 1) : [];
-  const judged = bridgeExists ? whileUp : nodePodCidrs;
-  const notes = hasNode ? checkNetworks(spec, judged, usedCidrs) : [];
+  const whileUp = isAfterStop && !spec.network ? nodePodCidrs.slice(0, 1) : [];
+  const checked = bridgeExists ? whileUp : nodePodCidrs;
+  const notes = hasNode ? checkNetworks(spec, checked, usedCidrs) : [];
   return { podCidr, serviceCidr, notes };
 }
 
@@ -101,6 +101,7 @@ async function cleanUpMachine(
 export const machineProvider: HostProvider = {
   access: directAccess,
   refusals: {},
+  hasOwnNodes: false,
   hasControlPlaneProcess: false,
 
   allocateCidrs(request) {

@@ -16,6 +16,8 @@ export interface HostProvider {
   readonly access: ClusterAccess;
   /** The error messages for what such a cluster cannot do: be a service, and admit machines. */
   readonly refusals: { readonly service?: string; readonly join?: string };
+  /** Whether each node has its own files, addresses and sysctls, and so needs the TUN device. */
+  readonly hasOwnNodes: boolean;
   /** Whether a single control plane has a process of its own, which outlives the main process. */
   readonly hasControlPlaneProcess: boolean;
   /**
@@ -55,10 +57,10 @@ export interface HostProvider {
  * delegates so resolves with undefined or false if this process has to do the work itself.
  */
 export interface ClusterAccess {
-  /** Whether this process can check the main process, or only a command that it delegates to. */
+  /** False if the main process is in namespaces that are lost, so that a start must replace both. */
   reachesMainProcess(cluster: ClusterFile): boolean;
-  /** Resolves with the exit code. */
-  delegateUp(up: PendingUp): Promise<number | undefined>;
+  /** Whether `up` continues in namespaces. It does no I/O. */
+  needsNamespaces(stored: ClusterFile | undefined, spec: ResolvedSpec): boolean;
   delegateDown(dir: DataDir, cluster: ClusterFile, options: PodStopOptions): Promise<boolean>;
   /**
    * For a command that enters or changes the hosts. Resolves with its exit code.
@@ -71,22 +73,6 @@ export interface ClusterAccess {
   ): Promise<number | undefined>;
 }
 
-/** An `up` whose spec has passed the checks, and which has changed nothing yet. */
-export interface PendingUp {
-  detach: boolean;
-  readonly dir: DataDir;
-  readonly spec: ResolvedSpec;
-  readonly request: SpecValues;
-  /** The file of --kubeconfig. */
-  readonly kubeconfig: string | undefined;
-  /** Throws a UsageError if the request moves the API server to a port that is in use. */
-  checkPortChange(stored: ClusterFile): void;
-  /** Records the CIDRs and the port on this machine, and returns the spec that has them. */
-  reserve(spec: ResolvedSpec): ResolvedSpec;
-  /** The command line of the same `up` with other settings. */
-  commandFor(request: SpecValues): string[];
-}
-
 export interface CidrRequest {
   /** Undefined for a new cluster. */
   readonly stored: ClusterFile | undefined;
@@ -94,8 +80,8 @@ export interface CidrRequest {
   readonly request: SpecValues;
   /** What stopped clusters had, which a new one avoids. */
   readonly reserved: readonly ClusterAllocation[];
-  /** Set to judge the start that follows a `down`. */
-  readonly isPreview?: boolean | undefined;
+  /** Set if the cluster keeps running, so that its next start follows a `down`. */
+  readonly isAfterStop: boolean;
 }
 
 export interface HostExec {

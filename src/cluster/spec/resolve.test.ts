@@ -4,10 +4,11 @@ import { DEFAULT_VERSION } from "../../api/version.ts";
 import { allFlags } from "../../cmd/cluster/up/flags.ts";
 import { renderWithFlagNames, withSpecValues } from "../../cmd/cluster/up/request.ts";
 import { parseFlags } from "../../cmd/model/flags.ts";
-import { lastKubeconfig } from "../lifecycle/launch.ts";
+import { lastKubeconfig } from "../facts/context.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
+import { recreateRemedy, remedy } from "../model/remedy.ts";
 import { type ClusterSpec, type ResolvedSpec, settingRows, storageOptions } from "../model/spec.ts";
 import { unreadChangeWarnings } from "./changes.ts";
 import { type ResolveContext, resolveSpec } from "./resolve.ts";
@@ -28,6 +29,8 @@ const released: ClusterFile = {
   nodes: 3,
 };
 
+const remedies = { stop: remedy("down"), recreate: recreateRemedy() };
+
 /** What `up FLAGS` starts. `before` is a record, or the flags that created the cluster. */
 async function up(
   flags: string,
@@ -39,7 +42,7 @@ async function up(
     parseFlags({ name: "up", flags: allFlags }, flags.split(" ").filter(Boolean)),
     async (values) => values,
   );
-  return resolveSpec(stored, request, { path: "/data", state, nodeName: "host" });
+  return resolveSpec(stored, request, { path: "/data", state, nodeName: "host", remedies });
 }
 
 const UDP = "--network flannel --flannel-backend udp";

@@ -6,7 +6,6 @@ import { DEFAULT_VERSION } from "../../api/version.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { parseCidrPair } from "../model/dual-stack.ts";
 import { defaultCidrsV6 } from "../model/network-settings.ts";
-import { recreateRemedy, remedy } from "../model/remedy.ts";
 import type { ClusterSpec, ResolvedSpec, SettingKey, SpecValues } from "../model/spec.ts";
 import { fieldPlaceholder, specSettings, storageOptions } from "../model/spec.ts";
 import { isSameValue, specFromValues, specToValues } from "../model/spec-values.ts";
@@ -26,12 +25,14 @@ export interface ResolveContext {
   nodeName: string;
   /** Whether the socket of the stored external runtime is gone. */
   isRuntimeSocketMissing?: boolean;
+  /** For the messages that refuse a change of an existing cluster: see ../model/remedy.ts. */
+  remedies?: { stop: string; recreate: string };
 }
 
 type Draft = { -readonly [K in SettingKey]?: SpecValues[K] };
 
 /**
- * Adds the settings that the request implies, and drops values such as `auto` or port 0 that mean
+ * Adds the settings that the request implies, and drops values such as `auto`, `latest` or port 0 that mean
  * "keep the stored value".
  */
 function normalize(
@@ -47,6 +48,8 @@ function normalize(
   if (draft.runtime || isRuntimeSocketMissing || (request.nodes ?? 1) > 1)
     draft.containerRuntimeEndpoint ??= "";
   if (request.perNode?.[0]?.name) draft.nodeName ??= request.perNode[0].name;
+  // An upgrade cannot be undone, so a new release of kubun must not cause one.
+  if (stored && request.kubernetesVersion === "latest") delete draft.kubernetesVersion;
   if (stored && request.port === 0) delete draft.port;
   if (stored && request.storageMediaType === storageOptions(stored).storageMediaType)
     delete draft.storageMediaType;
@@ -103,7 +106,7 @@ function refusalOf(
   key: SettingKey,
   current: SpecValues,
   request: SpecValues,
-  { path, state }: ResolveContext,
+  { path, state, remedies }: ResolveContext,
 ): RefusedChange | undefined {
   const { change, fallback } = specSettings[key];
   const currentText = formatValue(current[key] ?? fallback);
@@ -116,7 +119,7 @@ function refusalOf(
   const alternative = key === "nodeTaints" ? "taint its nodes with 'kubectl taint'; or " : "";
   if (change === "never")
     return new RefusedChange(
-      `${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${alternative}${recreateRemedy()}`,
+      `${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${alternative}${remedies?.recreate}`,
       "delete",
     );
   if (
@@ -124,13 +127,13 @@ function refusalOf(
     requestedText.localeCompare(currentText, "en", { numeric: true }) < 0
   )
     return new RefusedChange(
-      `${subject}: ${location} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`,
+      `${subject}: ${location} holds a cluster of ${currentText}, which can grow and not shrink: ${remedies?.recreate}`,
       "delete",
     );
   const stopsPods = needsPodsStopped(key, current, request);
   if (state !== "running" && !(state === "detached" && stopsPods)) return undefined;
   return new RefusedChange(
-    `${subject}: the cluster ${current.name ?? `in ${path}`} runs ${describeCurrent(key, current)}: run ${remedy("down")} first`,
+    `${subject}: the cluster ${current.name ?? `in ${path}`} runs ${describeCurrent(key, current)}: run ${remedies?.stop} first`,
     stopsPods ? "stop" : "exit",
   );
 }
@@ -139,11 +142,11 @@ function refusalOf(
 function refusalOfMove(
   stored: ClusterSpec,
   spec: ClusterSpec,
-  { state, isRuntimeSocketMissing }: ResolveContext,
+  { state, isRuntimeSocketMissing, remedies }: ResolveContext,
 ): RefusedChange | undefined {
   if (state === "containers" && !isSameValue("nodeMounts", stored.nodeMounts, spec.nodeMounts))
     return new RefusedChange(
-      `{nodes.mounts}: containers of this cluster may use the earlier mounts: run ${remedy("down")} first`,
+      `{nodes.mounts}: containers of this cluster may use the earlier mounts: run ${remedies?.stop} first`,
       "stop",
     );
   const [before, after] = [stored, spec].map(({ runtime = "none", runtimeEndpoint }) =>
@@ -156,7 +159,7 @@ function refusalOfMove(
       ? `{nodes.containerRuntimeEndpoint} ${after}`
       : `{nodes.runtime} ${spec.runtime}`;
   return new RefusedChange(
-    `${subject}: containers of this cluster run in ${before}: run ${remedy("down")} first`,
+    `${subject}: containers of this cluster run in ${before}: run ${remedies?.stop} first`,
     "stop",
   );
 }

@@ -8,15 +8,15 @@ import { cloneCluster } from "../../backup/clone/clone.ts";
 import { cloneSettings } from "../../backup/clone/settings.ts";
 import { headerOf, readState } from "../../backup/read-state.ts";
 import { writeState } from "../../backup/write-state.ts";
-import { specFileOf } from "../../cmd/cluster/config.ts";
 import { allFlags } from "../../cmd/cluster/up/flags.ts";
 import { withSpecValues } from "../../cmd/cluster/up/request.ts";
+import { specFileOf } from "../../cmd/cluster/up/spec-document.ts";
 import { readSpecFile } from "../../cmd/cluster/up/spec-file.ts";
 import { parseFlags } from "../../cmd/model/flags.ts";
 import { Store } from "../../store/mod.ts";
 import { kubunDistribution } from "../distribution.ts";
+import { resolveContextOf } from "../facts/context.ts";
 import { bundleOf } from "../join/control-plane-token.ts";
-import { resolveLocalSpec } from "../lifecycle/launch.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { chooseDistributionsBy } from "../model/distribution.ts";
@@ -32,8 +32,16 @@ import {
 } from "../model/spec-values.ts";
 import { storePrefixOf } from "../model/stored-object.ts";
 import { flagsOfValues } from "./changes.ts";
+import { resolveSpec } from "./resolve.ts";
 import { saveSpec } from "./save.ts";
 import { sampleSettings } from "./testing/samples.ts";
+
+const resolveLocalSpec = (
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  values: SpecValues,
+  state?: "running",
+) => resolveSpec(stored, values, resolveContextOf(dir, stored, state));
 
 chooseDistributionsBy(async () => kubunDistribution);
 

@@ -20,20 +20,6 @@ interface Flag {
   name: string;
 }
 
-/** A message may spell a flag as its field in a configuration file. */
-const normalized = (word: string): string => word.replace(/[-_]/g, "").toLowerCase();
-
-/** The flags of `spec` that a message is about. */
-function flagsIn(template: string, spec: ClusterSpec): Flag[] {
-  const words = new Set(template.split(/[^\w-]+/).map(normalized));
-  const named = keys.filter((key) => template.includes(fieldPlaceholder(key)));
-  return (named.length > 0 ? named : keys).flatMap((key) =>
-    [...new Set(spec[key]?.map(itemName))]
-      .filter((name) => words.has(normalized(name)))
-      .map((name) => ({ key, name })),
-  );
-}
-
 const without = (spec: ClusterSpec, { key, name }: Flag): ClusterSpec => ({
   ...spec,
   [key]: spec[key]!.filter((item) => itemName(item) !== name),
@@ -51,21 +37,35 @@ export async function checkSavedFlags(
   spec: ClusterSpec,
   check: (spec: ClusterSpec) => Promise<unknown>,
 ): Promise<void> {
-  const isSaved = ({ key, name }: Flag): boolean =>
-    !changedNames(stored[key] ?? [], spec[key] ?? []).includes(name);
+  const refusalOf = (tried: ClusterSpec): Promise<string | undefined> =>
+    check(tried).then(
+      () => undefined,
+      (error: unknown) => {
+        if (!(error instanceof UsageError)) throw error;
+        return error instanceof SpecError ? error.template : error.message;
+      },
+    );
+  let saved = keys.flatMap((key) =>
+    [...new Set(spec[key]?.map(itemName))]
+      .filter((name) => !changedNames(stored[key] ?? [], spec[key] ?? []).includes(name))
+      .map((name): Flag => ({ key, name })),
+  );
   const lines: string[] = [];
   for (let rest = spec; ;) {
-    try {
-      await check(rest);
-      break;
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
-      const template = error instanceof SpecError ? error.template : error.message;
-      const refused = flagsIn(template, rest).filter(isSaved);
-      if (refused.length === 0) break;
-      lines.push(template, ...refused.map(remedyFor));
-      rest = refused.reduce(without, rest);
+    const refusal = await refusalOf(rest);
+    if (refusal === undefined || refusal === (await refusalOf(saved.reduce(without, rest)))) break;
+    // A flag is at fault if all is well without it, or if it is part of the refusal and fails alone.
+    const refused: Flag[] = [];
+    for (const flag of saved) {
+      const alone = saved.filter((other) => other !== flag).reduce(without, rest);
+      const lacking = await refusalOf(without(rest, flag));
+      if (lacking === undefined || (lacking !== refusal && (await refusalOf(alone)) !== undefined))
+        refused.push(flag);
     }
+    if (refused.length === 0) break;
+    lines.push(refusal, ...refused.map(remedyFor));
+    rest = refused.reduce(without, rest);
+    saved = saved.filter((flag) => !refused.includes(flag));
   }
   if (lines.length > 0) throw new SpecError(lines.join("\n"));
 }

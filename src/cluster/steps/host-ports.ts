@@ -5,8 +5,12 @@ import { urlPort } from "../../platform/url-port.ts";
 import type { PublishedPorts } from "../addons/addon.ts";
 import type { ControlPlane } from "../control-plane/start.ts";
 import { hostCidrOf } from "../machine/hosts/addresses.ts";
-import { describeListenErrors, HostPorts } from "../machine/namespaces/host-ports.ts";
-import { type Forward, PORT_MAPPINGS_HOLDER } from "../machine/namespaces/port-protocol.ts";
+import { HostPorts } from "../machine/namespaces/host-ports.ts";
+import {
+  describeListenErrors,
+  type Forward,
+  PORT_MAPPINGS_HOLDER,
+} from "../machine/namespaces/port-protocol.ts";
 import { UPLINK_CIDR } from "../machine/namespaces/uplink.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";

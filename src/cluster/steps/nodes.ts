@@ -1,18 +1,15 @@
 // Starts the nodes of this machine.
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { waitFor } from "../../client/wait-for.ts";
-import { SpecError } from "../../components/model/spec-error.ts";
 import { readMachineRecords } from "../control-plane/machines/records.ts";
 import type { ControlPlane } from "../control-plane/start.ts";
 import { fetchSettings, publishSettings } from "../credentials/tokens/published.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { retryDuringElection } from "../model/election.ts";
 import { firstNodeAddress, nodeHome, nodeHomes, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
@@ -32,10 +29,6 @@ const READY_TIMEOUT = 3_600_000;
 /** Repeats a read while a replica of the API server restarts, or etcd elects a leader. */
 const readThroughFailover = <T>(read: () => Promise<T>): Promise<T> =>
   retryOnConnectionLoss(() => retryDuringElection(read));
-
-const hasOtherMachines = async (api: ApiTransport): Promise<boolean> =>
-  (await readThroughFailover(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items
-    .length > 0;
 
 async function followMovedHosts(
   { dir, cluster: { hostCidr: from }, progress }: StartupContext,
@@ -62,10 +55,6 @@ export async function prepareNodes(
   const { cluster } = context;
   const { network, firewallOpened } = machine;
   const { api } = plane;
-  if (context.takenPort && (await hasOtherMachines(api)))
-    throw new SpecError(
-      `port ${context.takenPort} is in use by another process, and the machines that joined connect to it: free it, or set {apiServer.port} and join them to the new URL`,
-    );
   if (roleOf(cluster) === "control-plane") {
     machine.publishedSettings = await readThroughFailover(() => fetchSettings(api));
     // The first machine publishes the settings for as long as it belongs to the cluster.
@@ -78,8 +67,6 @@ export async function prepareNodes(
   }
   await followMovedHosts(context, machine, api);
   const settings = nodeSettingsOf(context, machine).cluster;
-  const conflict = multiMachineConflict(settings);
-  if (conflict && (await hasOtherMachines(api))) throw new UsageError(conflict);
   await Promise.all([
     firewallOpened,
     setup("node-settings", () =>

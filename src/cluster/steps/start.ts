@@ -23,6 +23,7 @@ import { nodeHomes } from "../model/node-layout.ts";
 import { hasNodeArguments } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
 import type { NodeHosts } from "../node/node-hosts.ts";
+import type { NodeProcesses } from "../node/processes.ts";
 import type { Progress } from "../processes/progress.ts";
 import { prepareEncryption } from "../spec/encryption.ts";
 import type { NodeArguments } from "../spec/node-arguments.ts";
@@ -33,14 +34,11 @@ export interface StartPlan extends SettingsPlan {
   /** The file that gets the admin kubeconfig. */
   kubeconfig: string;
   verbosity: number;
-  /**
-   * The cluster's previous API server port. Set only if a new port was chosen because the previous
-   * port is in use.
-   */
-  takenPort?: number | undefined;
+  /** Whether to copy the objects first, if the start converts or upgrades them. */
+  savesWayBack?: boolean;
 }
 
-export interface StartupContext extends ControlPlaneStartOptions, Pick<StartPlan, "takenPort"> {
+export interface StartupContext extends ControlPlaneStartOptions {
   /** The kubelet's and kube-proxy's arguments: see `expandNodeArguments`. */
   nodeArguments: NodeArguments;
   /** Whether a node had a directory on this machine before the start. */
@@ -130,4 +128,17 @@ export interface PreparedMachine {
   guardChosenPort?(port: number): Promise<void>;
   /** Forwards ports from the machine to a cluster that has a network of its own. */
   publishPorts?(plane: ControlPlane): Promise<PublishedPorts>;
+}
+
+declare module "../control-plane/start.ts" {
+  interface ControlPlaneConventions {
+    /** Runs the migrations that read a node's files, before those are replaced. */
+    migrate(context: StartupContext): Promise<void>;
+    /** Resolves when the API serves. Returns the first node's process if it has started meanwhile. */
+    waitForApi(
+      context: StartupContext,
+      machine: PreparedMachine,
+      plane: ControlPlane,
+    ): Promise<NodeProcesses | undefined>;
+  }
 }

@@ -14,6 +14,7 @@ import { isS3 } from "../../cluster/model/backup-settings.ts";
 import { needsRootToRun } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { type DataDir, ownProcess } from "../../cluster/model/data-dir.ts";
+import { nodeFlags } from "../../cluster/model/node-spec.ts";
 import { isRoot, isRootless } from "../../cluster/model/owner.ts";
 import {
   remedy,
@@ -38,6 +39,9 @@ import { bool, command, optionalText, UsageError } from "../model/flags.ts";
 import { runAsMappedRoot } from "../model/mapped-root.ts";
 import { timeFlag } from "../model/time.ts";
 import { reporter } from "./up/report.ts";
+import { readSettingFlags } from "./up/request.ts";
+
+const { allowUnenforcedLimits, allowUnenforcedPolicies } = nodeFlags;
 
 /** Parses a cluster name or, if it contains a slash, a directory. */
 function choiceOf(word: string): ClusterSelector {
@@ -139,15 +143,20 @@ export default command({
       "where to write the clone's admin kubeconfig, instead of switching kubectl's context",
     ),
   },
+  // A start can be refused with these as its remedy.
+  settings: { allowUnenforcedLimits, allowUnenforcedPolicies },
   maxArguments: 2,
   validArgs: (_, args) => (args.length === 0 ? clusterNames() : []),
-  async run({ at, share, start, kubeconfig, lock }, [source, target]) {
+  async run(values, [source, target], given) {
+    const { at, share, start, kubeconfig, lock } = values;
+    const { values: settings } = await readSettingFlags({ values, given });
     if (!source || !target)
       throw new UsageError(
         "clone needs a cluster and a name for its copy: kubun clone SOURCE NAME",
       );
-    if (kubeconfig !== undefined && !start)
-      throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
+    const ofStart = [...given].find((flag) => /^(kubeconfig|allow-)/.test(flag));
+    if (ofStart && !start)
+      throw new UsageError(`--${ofStart} can't be used with --start=false: pass it to 'kubun up'`);
     if (kubeconfig !== undefined) await checkKubeconfig(kubeconfig);
     const { dir, name } = await lockClusterToStart({ ...choiceOf(target), lock });
     // Spawn the clone's main process now, so that it loads its modules while this process copies
@@ -176,13 +185,13 @@ export default command({
       );
     return await up(
       dir,
-      {},
+      settings,
       { detach: true, verbosity: 0, kubeconfig: kubeconfig && resolve(kubeconfig) },
       reporter,
       preloaded,
     ).catch((error: unknown) => {
       process.stderr.write(
-        `The clone was created but did not start. ${startRemedy(dir)} tries again, and ${remedy("down --purge", dir)} deletes it.\n`,
+        `The clone was created but did not start. ${startRemedy(dir)} tries again, with any flags that are named below, and ${remedy("down --purge", dir)} deletes it.\n`,
       );
       throw error;
     });

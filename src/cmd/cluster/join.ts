@@ -7,23 +7,22 @@ import { isRemoval } from "../../api/options/list-edit.ts";
 import { checkNotMissing } from "../../cluster/catalog/missing.ts";
 import { checkNoOrphan } from "../../cluster/catalog/orphan.ts";
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
+import { expandArguments } from "../../cluster/facts/node-arguments.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
-import type { JoinNodeOptions } from "../../cluster/join/enroll.ts";
-import type { Decision } from "../../cluster/lifecycle/decision.ts";
-import { acceptSettings, joinWorker, previewJoin } from "../../cluster/lifecycle/join-worker.ts";
+import type { JoinNodeOptions } from "../../cluster/join/worker-dir.ts";
+import { acceptSettings, joinRequestOf, joinWorker } from "../../cluster/lifecycle/join-worker.ts";
 import { runDetached } from "../../cluster/lifecycle/launch.ts";
-import { expandArguments } from "../../cluster/lifecycle/node-arguments.ts";
 import { editSavedLists } from "../../cluster/lifecycle/saved-lists.ts";
 import { waitForMachine } from "../../cluster/lifecycle/service/wait.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import { roleOf } from "../../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
-import { imageCacheSizeFromEnvironment } from "../../cluster/model/image-cache-settings.ts";
 import { nodeFlags, topologySettings } from "../../cluster/model/node-spec.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { setTargetCluster } from "../../cluster/model/remedy.ts";
 import { stateDir } from "../../cluster/model/state-dir.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
+import type { StartRequest } from "../../cluster/plan/facts.ts";
 import { editedLists } from "../../cluster/spec/lists.ts";
 import { setLogWriter, setVerbosity } from "../../platform/log.ts";
 import { isServiceComingBack } from "../model/cluster-lock.ts";
@@ -37,6 +36,7 @@ import {
   UsageError,
   verbosity,
 } from "../model/flags.ts";
+import { checkOutputFlag, dryRunOutput } from "./up/flags.ts";
 import { withEditFlags } from "./up/list-flags.ts";
 import { reporter } from "./up/report.ts";
 import { readSettingFlags } from "./up/request.ts";
@@ -64,6 +64,7 @@ const flags = {
   runtime: choice(["embedded", "containerd"], "embedded", "container runtime that kubun starts"),
   detach: bool(false, "run the node in the background, and return when it is ready"),
   "dry-run": bool(false, "only check that the node could start"),
+  output: dryRunOutput,
   v: verbosity,
   // A node that runs passes the cluster's new settings on standard input.
   "accept-settings": { ...bool(false, ""), hidden: true },
@@ -80,14 +81,7 @@ async function printNode(dir: DataDir): Promise<void> {
 async function nodeOptionsOf(source: FlagSource, dir: DataDir): Promise<JoinNodeOptions> {
   const stored = dir.read();
   const { values, edits } = await readSettingFlags(source);
-  const given = await expandArguments(
-    {
-      ...(isRunning(stored) ? {} : imageCacheSizeFromEnvironment()),
-      ...values,
-      ...editedLists({}, edits),
-    },
-    stored,
-  );
+  const given = await expandArguments({ ...values, ...editedLists({}, edits) }, stored);
   for (const key of ["kubeletArgs", "proxyArgs"] as const) {
     const removals = edits[key]?.filter((item) => item === "" || isRemoval(item));
     // A service that falls back to its last working settings has none.
@@ -97,18 +91,19 @@ async function nodeOptionsOf(source: FlagSource, dir: DataDir): Promise<JoinNode
   return { ...given, ...(await editSavedLists(dir, stored, edits)) } as JoinNodeOptions;
 }
 
-/** What `join` would decide with these flags, which are those of a command line or a service. */
-export async function previewFlags(source: FlagSource, dir: DataDir): Promise<Decision> {
+/** The request in the flags of a service or a dry run, for a start after the process has ended. */
+export async function nextStartOf(source: FlagSource, dir: DataDir): Promise<StartRequest> {
   const { server, token } = source.values as { server?: string; token?: string };
   const nodeOptions = await nodeOptionsOf(source, dir);
   if (roleOf(dir.read()) === "control-plane")
-    return (await import("../../cluster/lifecycle/preview.ts")).previewUp(dir, nodeOptions);
-  return previewJoin({
+    return { role: "cluster", settings: nodeOptions, handOver: "now" };
+  const { request } = await joinRequestOf({
     dir,
     nodeOptions,
     server: server === undefined ? undefined : parseServer(server),
     token: token === undefined ? undefined : parseToken(token),
   });
+  return { ...request, handOver: "now" };
 }
 
 export default command({
@@ -140,6 +135,7 @@ export default command({
     setTargetCluster(dir);
     if (values["detached-child"]) return runDetached("join", dir.path, values.v);
     if (values["accept-settings"]) return acceptSettings(dir, JSON.parse(readFileSync(0, "utf8")));
+    checkOutputFlag(values);
     if (url !== (values.server ?? url))
       throw new UsageError(
         `--server ${values.server} and the argument ${url} name different servers`,
@@ -153,12 +149,18 @@ export default command({
     checkNoOrphan(dir.path);
     if (values["dry-run"]) {
       checkNotMissing(dir.path);
-      const decision = await previewFlags(
+      const request = await nextStartOf(
         { values: { ...values, server: url, token: text }, given },
         dir,
       );
-      const line = `This kubun can start the node in ${dir.path}.`;
-      return (await import("./up/dry-run.ts")).printDecision(decision, [line]);
+      const { lookAhead, printPlan } = await import("./up/dry-run.ts");
+      // Unlike a service, this start is the user's, and reads their variables.
+      const plan = await lookAhead(
+        dir,
+        isRunning(dir.read()) ? request : { ...request, handOver: undefined },
+      );
+      const headings = [`This kubun can start the node in ${dir.path}.`];
+      return printPlan(plan, { dir, format: values.output, headings });
     }
     await waitForMachine(dir.path);
     if (!existsSync(dir.path)) checkNotMissing(dir.path);

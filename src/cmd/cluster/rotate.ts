@@ -1,9 +1,11 @@
 // `kubun rotate`
 
+import { existsSync } from "node:fs";
 import { duration } from "../../api/options/option.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
+import { oldSecretsNote, wayBackFile } from "../../cluster/model/way-back.ts";
 import { Rotation } from "../../cluster/rotation/coordinator.ts";
 import { retry } from "../../platform/time/wait.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
@@ -65,6 +67,7 @@ The keys are replaced. Earlier client certificates, service account tokens and j
 - Restart the pods that use the API: they trust the old CA until they read ca.crt again.
 - Take a new backup: an earlier one restores the old keys.
 - After a leak, also change the values of your Secrets.`);
+    if (existsSync(wayBackFile(dir))) print(`- ${oldSecretsNote(wayBackFile(dir))}.`);
     for (const credential of external) print(`- Replace ${credential} yourself.`);
   },
 });

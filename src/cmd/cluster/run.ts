@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { runKeeper } from "../../cluster/lifecycle/temporary/keeper.ts";
 import { Keeper } from "../../cluster/lifecycle/temporary/keeper-client.ts";
+import { environmentVersion } from "../../cluster/model/default-version.ts";
 import { endpointsOf } from "../../cluster/model/endpoints.ts";
 import { sudoUser } from "../../cluster/model/owner.ts";
 import { storedCluster } from "../../cluster/model/remedy.ts";
@@ -20,7 +21,7 @@ import { resolveSpec } from "../../cluster/spec/resolve.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { departuresOf, variablesOf } from "./run/announce.ts";
 import { runFlags, withRunDefaults } from "./run/flags.ts";
-import { withEnvironmentVersion, withSpecValues } from "./up/request.ts";
+import { withSpecValues } from "./up/request.ts";
 
 export default command({
   name: "run",
@@ -80,11 +81,15 @@ The other settings of 'kubun up' work too.`,
         );
         // Validate the spec in this process, where an error can name the line of the file.
         if (values.from === undefined)
-          resolveSpec(undefined, withEnvironmentVersion(all), {
-            path: "",
-            state: "stopped",
-            nodeName: nodeNameOf(),
-          });
+          resolveSpec(
+            undefined,
+            { kubernetesVersion: environmentVersion(), ...all },
+            {
+              path: "",
+              state: "stopped",
+              nodeName: nodeNameOf(),
+            },
+          );
         return { request: encodeValues(all), listEdits };
       },
     );

@@ -14,8 +14,8 @@ import {
   newClusterNotice,
 } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
-import { flags, settings } from "./up/flags.ts";
-import { withEnvironmentVersion, withName, withSpecValues } from "./up/request.ts";
+import { checkOutputFlag, flags, settings } from "./up/flags.ts";
+import { withName, withSpecValues } from "./up/request.ts";
 
 export default command({
   name: "up",
@@ -83,6 +83,7 @@ export default command({
     setVerbosity(values.v);
     if (values["detached-child"])
       return runDetached("up", values["data-dir"], values.v, values.preload);
+    checkOutputFlag(values);
     // The detached process would keep the preflight checks and their 40 modules in memory.
     const [{ up }, { reporter }, { ScratchDir }] = await Promise.all([
       import("../../cluster/lifecycle/up.ts"),
@@ -111,13 +112,11 @@ export default command({
       if (!isDryRun && !isScratchCluster(dir.path) && !isInClusterNamespaces())
         await ScratchDir.removeAbandoned();
       const notice = await newClusterNotice(selector, dir);
-      if (notice && !isDryRun) process.stderr.write(`${notice}\n`);
+      if (notice) process.stderr.write(`${notice}\n`);
       const kubeconfig = given.has("kubeconfig")
         ? resolve(values.kubeconfig || dir.file("admin.kubeconfig"))
         : undefined;
-      const stored = dir.read();
-      const isNew = !stored || stored.operation?.kind === "delete";
-      const named = withName(isNew ? withEnvironmentVersion(request) : request, name);
+      const named = withName(request, name);
       const options = {
         detach: values.detach,
         verbosity: given.has("v") ? values.v : undefined,
@@ -125,7 +124,8 @@ export default command({
         kubeconfig,
         listEdits,
       };
-      if (isDryRun) return (await import("./up/dry-run.ts")).dryRun(dir, named, options);
+      if (isDryRun)
+        return (await import("./up/dry-run.ts")).dryRun(dir, named, options, values.output);
       return up(dir, named, options, reporter);
     });
   },

@@ -49,15 +49,15 @@ function firstLine({ dir, cluster }: LocalCluster, { part }: Request): string {
 }
 
 async function checkNode({ dir, part }: LocalPart, { values }: ParsedFlags): Promise<NodeFacts> {
-  const { decideComponents } = await import("../../cluster/lifecycle/preview.ts");
+  const { accept, makePlan } = await import("../../cluster/lifecycle/accepted-plan.ts");
   // Only the kubelet enforces limits.
   const allowUnenforcedLimits = part !== "kubelet" || values["allow-unenforced-limits"] === true;
-  const decision = await decideComponents(dir, { hasNode: true, allowUnenforcedLimits });
-  decision.printRows();
+  const planned = await makePlan(dir, { role: "components", settings: { allowUnenforcedLimits } });
+  const { answers } = accept(planned, say);
   // `doctor` takes the last choice for the next.
   if (part === "kubelet")
     await changeCluster(dir, () => ({ allowUnenforcedLimits: allowUnenforcedLimits || undefined }));
-  return decision.facts!;
+  return answers.node!;
 }
 
 export async function runLocalComponent(

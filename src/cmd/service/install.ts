@@ -11,7 +11,7 @@ import { WORKER_TOKEN_MESSAGE } from "../../cluster/control-plane/machines/bundl
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
 import { installPackages, packagesByCommand } from "../../cluster/doctor/packages.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
-import type { Decision } from "../../cluster/lifecycle/decision.ts";
+import { accept, makePlan } from "../../cluster/lifecycle/accepted-plan.ts";
 import {
   copyDenoProgram,
   isInstalledProgram,
@@ -41,6 +41,8 @@ import { sudoUser } from "../../cluster/model/owner.ts";
 import { commandLine, remedy } from "../../cluster/model/remedy.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { clusterTitle, kubernetesVersionLabel } from "../../cluster/model/title.ts";
+import type { StartRequest } from "../../cluster/plan/facts.ts";
+import type { Plan } from "../../cluster/plan/plan.ts";
 import { Checklist } from "../../cluster/processes/checklist.ts";
 import { displayName, shortName } from "../../components/model/component-names.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
@@ -48,14 +50,10 @@ import { isDeno } from "../../platform/runtime/name.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { installedDataDir, parseRawFlags, settingsText } from "../cluster/install/settings-file.ts";
-import { printDecision } from "../cluster/up/dry-run.ts";
+import { lookAhead, printPlan } from "../cluster/up/dry-run.ts";
+import { checkOutputFlag, dryRunOutput } from "../cluster/up/flags.ts";
 import { reporter } from "../cluster/up/report.ts";
-import {
-  adoptedCluster,
-  checkLaterService,
-  decideUpService,
-  withEarlierItems,
-} from "../cluster/up/service.ts";
+import { adoptedCluster, withEarlierItems, withServiceRequest } from "../cluster/up/service.ts";
 import { copySelf } from "../executable/compile.ts";
 import type { CommandLock } from "../model/cluster-lock.ts";
 import { type FlagSource, readFlags, withConfigFlag } from "../model/flag-file.ts";
@@ -131,6 +129,7 @@ export async function newSettings(
       "--detach cannot be used for a service, which systemd or OpenRC supervises",
     );
   flags.delete("dry-run");
+  flags.delete("output");
   const defaults = defaultsOf(name, root);
   const adopted = name === "up" && root === "" ? await adoptedCluster(flags) : undefined;
   if (adopted) flags.set("data-dir", [adopted.path]);
@@ -181,27 +180,26 @@ function checkJoinFlags(flags: FlagSource): void {
   if (isControlPlane && parsedToken && !parsedToken.key) throw new UsageError(WORKER_TOKEN_MESSAGE);
 }
 
-const decideUnit = async (
+/** Runs `work` with the request of a service that starts now. */
+const withRequest = async <T>(
   name: string,
   flags: FlagSource,
   dir: DataDir,
-  isPreview: boolean,
-): Promise<Decision> =>
+  work: (request: StartRequest) => Promise<T>,
+): Promise<T> =>
   name === "up"
-    ? decideUpService(flags, dir, isPreview)
-    : (await import("../cluster/join.ts")).previewFlags(flags, dir);
+    ? withServiceRequest(flags, dir, "now", work)
+    : work(await (await import("../cluster/join.ts")).nextStartOf(flags, dir));
 
-/** The previews of the installed services that run a cluster or a node, by their directories. */
-export async function installedPreviews(): Promise<Map<string, () => Promise<Decision>>> {
-  const previews = new Map<string, () => Promise<Decision>>();
+/** The plan of the installed service that runs this directory, if there is one. */
+export async function planOfService(dir: DataDir): Promise<Plan | undefined> {
   for (const service of services.filter(({ name }) => commandsWithDataDir.includes(name))) {
     if (!existsSync(settingsFileOf(service.name))) continue;
-    const dir = new DataDir(await installedDataDir("", service.name));
-    previews.set(dir.path, async () =>
-      decideUnit(service.name, await parseSettings("", service, undefined), dir, true),
-    );
+    if (new DataDir(await installedDataDir("", service.name)).path !== dir.path) continue;
+    const flags = await parseSettings("", service, undefined);
+    return withRequest(service.name, flags, dir, (request) => lookAhead(dir, request));
   }
-  return previews;
+  return undefined;
 }
 
 /**
@@ -214,6 +212,7 @@ export async function planUnit(
   settings: string | undefined,
   shouldStart: boolean,
   lock?: CommandLock,
+  format: "text" | "json" = "text",
 ): Promise<Unit> {
   const { name } = service;
   if (!commandsWithDataDir.includes(name)) return { ...service, settings, shouldStart };
@@ -229,17 +228,15 @@ export async function planUnit(
   if (shouldStart) checkNotMissing(dir.path);
   if (shouldStart && settings) await checkSameDirectory(name, dir);
   if (name === "join") checkJoinFlags(flags);
-  if (!shouldStart && name === "up") await checkLaterService(flags, dir);
-  // The server of a first join may come up later.
-  if (shouldStart && (name === "up" || dir.read() || !lock)) {
-    const decision = await decideUnit(name, flags, dir, !lock);
-    if (!lock) printDecision(decision, [`This kubun can start ${unitNameOf(name)}.`]);
-    else {
-      decision.throwRefusals();
-      [...decision.warnings, ...decision.notes].forEach(reporter.warn);
-      decision.printRows();
-    }
+  async function check(request: StartRequest): Promise<void> {
+    if (lock || !shouldStart) return void accept(await makePlan(dir, request), reporter.warn);
+    const headings = [`This kubun can start ${unitNameOf(name)}.`];
+    await printPlan(await lookAhead(dir, request), { dir, format, headings });
   }
+  if (!shouldStart && name === "up") await withServiceRequest(flags, dir, "later", check);
+  // The server of a first join may come up later.
+  if (shouldStart && (name === "up" || dir.read() || !lock))
+    await withRequest(name, flags, dir, check);
   return { ...service, settings, shouldStart, dataDir, dir: shouldStart ? dir : undefined };
 }
 
@@ -300,14 +297,19 @@ export default command({
     root: rootFlag,
     init: initFlag,
     "dry-run": bool(false, "only check that the services could start"),
+    output: dryRunOutput,
     start: bool(true, "start or restart the service now; pods keep running during a restart"),
   },
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: true,
   validArgs: () =>
     services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
-  async run({ root, init: initName, start, lock, "dry-run": hasDryRunFlag }, words) {
+  async run(
+    { root, init: initName, start, lock, "dry-run": hasDryRunFlag, output: format },
+    words,
+  ) {
     const isDryRun = hasDryRunFlag || words.some((word) => /^--dry-run(=true)?$/.test(word));
+    checkOutputFlag({ output: format, "dry-run": isDryRun });
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
     using _ = isDryRun ? undefined : lockInstallation(root);
     // A strict umask would prevent other users from running the program, and the cluster's owner
@@ -330,7 +332,9 @@ export default command({
         service === requested?.service ? await newSettings(root, requested) : undefined;
       const isChanged = !requested || settings !== undefined || !isInstalledProgram();
       const shouldStart = root === "" && start && isChanged;
-      units.push(await planUnit(root, service, settings, shouldStart, isDryRun ? undefined : lock));
+      units.push(
+        await planUnit(root, service, settings, shouldStart, isDryRun ? undefined : lock, format),
+      );
     }
     if (isDryRun) return;
     if (requested && root === "") installPackages(packagesByCommand[requested.service.name] ?? []);

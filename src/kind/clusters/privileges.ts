@@ -1,13 +1,18 @@
 // Scripts call kind without sudo, so `kubun kind` invokes sudo itself when a cluster needs root.
 import { UsageError } from "../../api/options/usage-error.ts";
-import { renderChecks } from "../../cluster/doctor/finding.ts";
-import { checkSudoHelps, hasNoNewPrivs, NO_NEW_PRIVS } from "../../cluster/doctor/no-containers.ts";
-import { packagesByRuntime } from "../../cluster/doctor/packages.ts";
+import {
+  hasNoNewPrivs,
+  NO_NEW_PRIVS,
+  noContainers,
+  simulatedCommand,
+  whySudoIsUseless,
+} from "../../cluster/doctor/no-containers.ts";
 import {
   gatherRootlessFacts,
   rootlessProblems,
   rootlessWarnings,
 } from "../../cluster/doctor/rootless.ts";
+import { renderTable } from "../../cluster/doctor/rules.ts";
 import { isIPv6Only } from "../../cluster/model/dual-stack.ts";
 import type { SpecValues } from "../../cluster/model/spec.ts";
 import { specFromValues } from "../../cluster/model/spec-values.ts";
@@ -27,14 +32,15 @@ export async function whyNotRootless(values: SpecValues): Promise<string> {
   if (privileged) return `Only root can listen on port ${privileged.hostPort}.\n`;
   if ((values.controlPlanes ?? 1) > 1) return "Several control plane nodes need root.\n";
   if (isIPv6Only(specFromValues(values))) return "An IPv6-only cluster needs root.\n";
-  const facts = gatherRootlessFacts(packagesByRuntime.embedded);
+  const facts = gatherRootlessFacts();
   const problems = rootlessProblems(facts);
   if (problems.length > 0) {
-    checkSudoHelps();
-    return `To run nodes without root, this machine needs:\n${renderChecks(problems)}`;
+    const reason = whySudoIsUseless();
+    if (reason) throw new UsageError(noContainers(reason, simulatedCommand()));
+    return `To run nodes without root, this machine needs:\n${renderTable(problems)}`;
   }
   const warnings = rootlessWarnings(facts);
-  return warnings.length > 0 && (await canSudo()) ? renderChecks(warnings) : "";
+  return warnings.length > 0 && (await canSudo()) ? renderTable(warnings) : "";
 }
 
 export const canSudo = async (): Promise<boolean> =>

@@ -1,3 +1,4 @@
+import type { KubernetesVersion } from "../../api/version.ts";
 import { type SettingKey, type SpecValues, specSettings } from "../../cluster/model/spec.ts";
 import { type Warn, withFieldPath } from "./field-error.ts";
 
@@ -8,13 +9,15 @@ type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
  * its parser in `specSettings`.
  */
 export class SpecDraft {
-  readonly values: { -readonly [K in SettingKey]?: SpecValues[K] };
+  readonly values: { -readonly [K in SettingKey]?: SpecValues[K] } & {
+    kubernetesVersion?: KubernetesVersion;
+  };
   /** The fields of kind's file that each setting comes from. */
   readonly sources = new Map<SettingKey, string[]>();
   readonly warnings = new Set<string>();
   readonly warn: Warn = (fieldPath, message) => void this.warnings.add(`${fieldPath}: ${message}`);
 
-  constructor(defaults: SpecValues) {
+  constructor(defaults: Omit<SpecValues, "kubernetesVersion">) {
     this.values = { ...defaults };
   }
 

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { checkKubeletArguments } from "../../cluster/lifecycle/kubelet-settings.ts";
+import { checkKubeletArguments } from "../../cluster/facts/kubelet-settings.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { type NodeHome, nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";

@@ -10,5 +10,7 @@ export const saferDefaults: ClusterMigration = {
     ...(record.backupSchedule &&
       isAddonEnabled(record, "backups") && { backupVolumes: false, backupImages: false }),
     ...(Boolean(record.simulatedNodes) && { strictNodes: false }),
+    ...(Boolean(record.simulatedNodes) &&
+      record.runtime === "none" && { skipSimulatedWebhooks: true }),
   }),
 };

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { commitChange } from "../../cluster/change/transaction.ts";
-import { checkOpenable } from "../../cluster/lifecycle/openable.ts";
+import { checkOpenable } from "../../cluster/facts/openable.ts";
 import { DataDir, newIdentity, ownProcess } from "../../cluster/model/data-dir.ts";
 import { specFromValues } from "../../cluster/model/spec-values.ts";
 import { removeFromIndex } from "../../cluster/model/state-index.ts";

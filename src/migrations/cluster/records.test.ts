@@ -70,7 +70,8 @@ test.each<[object, object]>([
   [{ runtime: "embedded", isolateNodes: true }, {}],
   [{ backupSchedule: "@daily" }, { backupVolumes: false, backupImages: false }],
   [{ backupSchedule: "@daily", disable: ["backups"] }, {}],
-  [{ simulatedNodes: 1 }, { strictNodes: false }],
+  [{ simulatedNodes: 1 }, { strictNodes: false, skipSimulatedWebhooks: true }],
+  [{ simulatedNodes: 1, runtime: "embedded", isolateNodes: true }, { strictNodes: false }],
 ])("a record with %j had the defaults %j", (fields, defaults) => {
   expect(withFormerDefaults(recordWith(fields))).toEqual(recordWith({ ...fields, ...defaults }));
 });

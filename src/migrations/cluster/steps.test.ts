@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "../../cluster/credentials/pki.ts";
 import { kubunDistribution } from "../../cluster/distribution.ts";
-import { checkSpec } from "../../cluster/lifecycle/checks.ts";
+import { checkSpec } from "../../cluster/facts/settings.ts";
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir, newIdentity } from "../../cluster/model/data-dir.ts";
@@ -145,6 +145,7 @@ test("the defaults that an existing cluster loses count as changes", () => {
   expect(changes({ format: FORMAT })).toEqual([]);
   expect(changes({ runtime: "none", simulatedNodes: 1, backupSchedule: "@daily" })).toEqual([
     "--strict-nodes: false -> true (default)",
+    "--skip-simulated-webhooks: true -> false (default)",
     "--backup-volumes: false -> true (default)",
     "--backup-images: false -> true (default)",
   ]);

@@ -1,5 +1,5 @@
-// Saves a cluster's objects and settings before their conversion, as a backup that the release which
-// wrote them can restore. So this is the backup format of earlier releases, whatever today's is.
+// Saves a cluster's objects and settings before their conversion or upgrade, as a backup that the
+// release which wrote them can restore. So this is the backup format of earlier releases, whatever today's is.
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
@@ -12,6 +12,7 @@ import { backupMagic } from "../../platform/backup-magic.ts";
 import { Encoder } from "../../platform/cbor.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { VERSION } from "../../platform/version.ts";
+import { FORMAT } from "../format.ts";
 
 /** Every release with backups reads this version. Its checksums cover each frame's whole body. */
 const ARCHIVE_FORMAT = 3;
@@ -89,7 +90,7 @@ export async function saveWayBack(dir: { path: string }, cluster: ClusterFile): 
   } catch (cause) {
     await rm(partial, { force: true });
     throw new Error(
-      `the cluster was not converted, because it could not be saved in ${file} first: ${(cause as Error).message}`,
+      `the cluster was not ${cluster.format < FORMAT ? "converted" : "upgraded"}, because it could not be saved in ${file} first: ${(cause as Error).message}`,
       { cause },
     );
   }

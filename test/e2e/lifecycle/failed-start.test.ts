@@ -6,9 +6,10 @@ import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MACHINE_LABEL } from "../../../src/api/rules/node-join.ts";
-import { reserveCidrsAndPort } from "../../../src/cluster/lifecycle/allocate.ts";
-import { resolveLocalSpec } from "../../../src/cluster/lifecycle/launch.ts";
+import { gatherFacts } from "../../../src/cluster/facts/gather.ts";
+import { reserve } from "../../../src/cluster/lifecycle/reserve.ts";
 import { DataDir } from "../../../src/cluster/model/data-dir.ts";
+import { intentOf } from "../../../src/cluster/plan/intent.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { ok, TestCluster } from "../support/cluster.ts";
 import { BOX, buildBox } from "../support/images.ts";
@@ -73,7 +74,11 @@ test("up keeps the settings of a first start that was killed, but not of one tha
   // This is all that a command has done if it is killed before its main process runs.
   const dir = new DataDir(cluster.dataDir);
   const request = { controlPlaneOnly: true, port: 0, apiServerArgs: ["max-requests-inflight=77"] };
-  reserveCidrsAndPort(dir, undefined, resolveLocalSpec(dir, undefined, request), request);
+  const facts = await gatherFacts(dir, {
+    role: "cluster",
+    settings: { controlPlaneOnly: true, port: 0 },
+  });
+  reserve(dir, { ...facts, ...intentOf(facts) }, request);
   expect(await configAfterUp(cluster)).toContain("max-requests-inflight");
 
   await purge();

@@ -82,6 +82,7 @@ test("a dry run shows each change with its old value, and writes nothing", async
     "  --apiserver-arg: event-ttl=2h -> event-ttl=3h",
     "  --disable: gateway -> (none)",
     expect.stringMatching(/^ {2}--backup-keep: 7 -> \d+ \(default\)$/),
+    expect.stringMatching(/^The steps: /),
     "",
   ]);
   expect(snapshot()).toEqual(before);

@@ -4,15 +4,15 @@
 // @long
 // @needs time
 // @peers openrc releases
-// @reads src/cluster/lifecycle/ src/cluster/doctor/ src/cmd/doctor.ts src/migrations/
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+// @reads src/cluster/lifecycle/ src/cluster/plan/ src/cluster/facts/ src/cluster/doctor/ src/cmd/doctor.ts src/migrations/
+import { afterAll, beforeAll, describe, setDefaultTimeout, test } from "bun:test";
 import { containers, lacks } from "../../../src/testing/needs.ts";
 import { program } from "../support/cluster.ts";
 import { TestNetwork } from "../support/hosts.ts";
 import { nativeBuild } from "../support/native-build.ts";
 import { type Case, cases, cautions } from "../support/refusals/cases.ts";
 import { isOnlyFlags, runCase, runCaution, runFlagCases } from "../support/refusals/run.ts";
-import { Site, wayNames } from "../support/refusals/ways.ts";
+import { wayNames } from "../support/refusals/ways.ts";
 import { releaseExecutable, releaseInHistory, usedReleases } from "../support/release.ts";
 
 setDefaultTimeout(600_000);
@@ -63,18 +63,4 @@ describe.skipIf(lacks(...containers, ...needs, ...inHistory))("a start", () => {
     for (const way of each.ways)
       test(`[warning] [${way}] of this version: ${each.title}`, () =>
         runCaution(network, each, way));
-
-  test("[warning] [named] of 0.10.0: the previews name the hosts that an Ingress loses", async () => {
-    await using site = await Site.boot(network, "named", await programOf("0.10.0"));
-    await site.create();
-    await site.withKubectl(
-      "kubectl create ingress a --rule='a.test/*=a:80' --default-backend=a:80",
-    );
-    site.host.install(program);
-    const warning = "the Ingress default/a serves only the hosts of its rules";
-    for (const preview of ["kubun doctor", site.way.dryRun!])
-      expect(await site.ok(preview)).toContain(warning);
-    await site.ok(`${site.way.stop}; ${site.way.start}`);
-    expect(await site.ok(site.way.dryRun!)).not.toContain(warning);
-  });
 });

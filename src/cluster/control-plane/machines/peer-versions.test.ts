@@ -17,6 +17,6 @@ test("a slow API server is retried with a longer timeout, one that is down is no
     },
     isListening: async (server) => server !== "down",
   });
-  expect([[...versions.keys()], unresponsive]).toEqual([["fast", "slow"], ["frozen"]]);
+  expect([Object.keys(versions), unresponsive]).toEqual([["fast", "slow"], ["frozen"]]);
   expect(requests.sort()).toEqual(["down", "fast", "frozen", "frozen", "slow", "slow"]);
 });

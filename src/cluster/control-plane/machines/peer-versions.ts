@@ -35,10 +35,10 @@ export async function queryPeerVersions(
   servers: readonly string[],
   access: PeerAccess,
 ): Promise<PeerVersionReport> {
-  const versions = new Map<string, string>();
+  const versions: Record<string, string> = {};
   const fetchVersion = async (server: string, timeout: number): Promise<boolean> => {
     try {
-      versions.set(server, await access.version(server, timeout));
+      versions[server] = await access.version(server, timeout);
     } catch (error) {
       logger("kubun").info(
         "Failed to get the version of an API server",
@@ -46,7 +46,7 @@ export async function queryPeerVersions(
         1,
       );
     }
-    return versions.has(server);
+    return server in versions;
   };
   const unresponsive = servers.map(async (server) => {
     const [answered, isListening] = await Promise.all([

@@ -7,7 +7,7 @@ import { errorMessage } from "../../../platform/errors.ts";
 import { type ProcessId, run, signalProcess } from "../../../platform/process.ts";
 import { selfCommand } from "../../../platform/program.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
-import { warningsIn } from "../../doctor/finding.ts";
+import { warningsIn } from "../../doctor/rules.ts";
 import { decodeValues } from "../../model/spec-values.ts";
 import { envWithOriginalArgs } from "../../model/typed-words.ts";
 import { findByEnvironment, withoutChildren } from "../../processes/find.ts";

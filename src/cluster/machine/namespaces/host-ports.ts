@@ -7,6 +7,7 @@ import type { ApiTransport } from "../../../client/transport.ts";
 import { hostPortsOf } from "../../../gateway/model/host-ports.ts";
 import type { Component } from "../../../platform/component.ts";
 import {
+  describeListenErrors,
   type Forward,
   type ForwardRequest,
   forwarderSocket,
@@ -19,7 +20,6 @@ import {
 /** Milliseconds between attempts to open a port that is taken. */
 const RETRY_INTERVAL = 5000;
 const LOOPBACK = /^(127\.|::1$)/;
-const MAX_LISTED_PORTS = 5;
 
 const nodePortsOf = ({ spec }: core.Service): number[] =>
   (spec.ports ?? []).flatMap(({ nodePort, protocol = "TCP" }) =>
@@ -144,23 +144,4 @@ export class HostPorts implements Component {
     }
     void Promise.all([serviceInformer.synced, podInformer.synced]).then(onChange);
   }
-}
-
-const reasons: Readonly<Record<string, string>> = {
-  EACCES: "only root may open it",
-  EADDRINUSE: "it is in use",
-  EADDRNOTAVAIL: "the machine does not have its address",
-};
-
-export function describeListenErrors(listenErrors: ListenErrors): string | undefined {
-  const texts = Object.entries(listenErrors).map(
-    ([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`,
-  );
-  const others = texts.length - MAX_LISTED_PORTS;
-  return (
-    [
-      ...texts.slice(0, MAX_LISTED_PORTS),
-      ...(others > 0 ? [`${others} more ports are not open`] : []),
-    ].join("; ") || undefined
-  );
 }

@@ -144,3 +144,24 @@ export function readJsonLine<T>(socket: Socket): Promise<T> {
   socket.once("end", () => reject(new Error("the connection ended")));
   return promise.then((bytes) => JSON.parse(bytes.toString()) as T);
 }
+
+const MAX_LISTED_PORTS = 5;
+
+const reasons: Readonly<Record<string, string>> = {
+  EACCES: "only root may open it",
+  EADDRINUSE: "it is in use",
+  EADDRNOTAVAIL: "the machine does not have its address",
+};
+
+export function describeListenErrors(listenErrors: ListenErrors): string | undefined {
+  const texts = Object.entries(listenErrors).map(
+    ([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`,
+  );
+  const others = texts.length - MAX_LISTED_PORTS;
+  return (
+    [
+      ...texts.slice(0, MAX_LISTED_PORTS),
+      ...(others > 0 ? [`${others} more ports are not open`] : []),
+    ].join("; ") || undefined
+  );
+}

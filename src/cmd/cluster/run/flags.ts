@@ -9,7 +9,7 @@ import { allFlags, type flags } from "../up/flags.ts";
 
 /** The flags for a cluster's location and process, which `run` sets itself. */
 const RESERVED_FLAGS =
-  /^(name|data-dir|kubeconfig|detach|dry-run|detached-child|preload|request|control-plane-only)$/;
+  /^(name|data-dir|kubeconfig|detach|dry-run|output|detached-child|preload|request|control-plane-only)$/;
 
 /** What a test commonly sets. The other flags of `up` work too, and its help has them. */
 const SHOWN_FLAGS =

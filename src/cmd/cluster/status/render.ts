@@ -32,8 +32,7 @@ export function renderProblems(problems: readonly Problem[]): string {
     `${severity} ${code}: ${message}\n  → ${remedy}\n`;
   // Components fail for unrelated reasons, so group ComponentUnhealthy problems by component name,
   // and other problems by code.
-  const kindOf = ({ code, message }: Problem) =>
-    code === "ComponentUnhealthy" ? message.split(/ on | is /)[0] : code;
+  const kindOf = ({ code, subject }: Problem) => (code === "ComponentUnhealthy" ? subject : code);
   return [...Map.groupBy(sorted, kindOf).values()]
     .map((similar) =>
       similar.length > MAX_UNGROUPED

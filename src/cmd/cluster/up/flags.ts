@@ -2,8 +2,8 @@ import { flagsOf } from "../../../api/options/settings.ts";
 import { type Owner, parseOwner } from "../../../cluster/model/owner.ts";
 import { specSettings } from "../../../cluster/model/spec.ts";
 import type { FlagTable } from "../../model/flags.ts";
-import { bool, type Flag, optionalText, text, verbosity } from "../../model/flags.ts";
-import { dataDir } from "../../model/shared-flags.ts";
+import { bool, type Flag, optionalText, text, UsageError, verbosity } from "../../model/flags.ts";
+import { dataDir, output } from "../../model/shared-flags.ts";
 import { withEditFlags } from "./list-flags.ts";
 
 const owner: Flag<Owner | undefined> = {
@@ -13,6 +13,8 @@ const owner: Flag<Owner | undefined> = {
   parse: parseOwner,
   show: () => "",
 };
+
+export const dryRunOutput: typeof output = { ...output, help: "format of --dry-run" };
 
 export const settings: typeof specSettings = withEditFlags(specSettings);
 
@@ -31,8 +33,9 @@ export const flags = {
   detach: bool(false, "run the cluster in the background, and return when it is ready"),
   "dry-run": bool(
     false,
-    "change nothing; check the settings and whether this kubun can open the cluster, and show each change",
+    "change nothing; check the settings and the machine, and show each change and step",
   ),
+  output: dryRunOutput,
   v: verbosity,
   // --detach sets this for the background process.
   "detached-child": { ...bool(false, ""), hidden: true },
@@ -42,3 +45,8 @@ export const flags = {
 };
 
 export const allFlags: FlagTable = { ...flagsOf(settings), ...flags };
+
+export function checkOutputFlag(values: { output: string; "dry-run": boolean }): void {
+  if (values.output === "json" && !values["dry-run"])
+    throw new UsageError("-o json needs --dry-run");
+}

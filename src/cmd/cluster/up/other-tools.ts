@@ -1,6 +1,7 @@
 // Handles a kind or k3d configuration file that is passed to `--config`.
 import { existsSync } from "node:fs";
 import { isObject } from "../../../api/equal.ts";
+import { parseKubernetesVersion } from "../../../api/version.ts";
 import { parseClusterName } from "../../../cluster/model/cluster-name.ts";
 import { environmentVersion } from "../../../cluster/model/default-version.ts";
 import { type SettingKey, type SpecValues, specSettings } from "../../../cluster/model/spec.ts";
@@ -35,7 +36,9 @@ export async function readKindFile(
     const config = parseKindConfig(readTextFile(path));
     const name =
       flags.name ?? (config.name && withFieldPath("name", () => parseClusterName(config.name!)));
-    const fallbackVersion = flags.kubernetesVersion ?? environmentVersion();
+    const fallbackVersion = flags.kubernetesVersion
+      ? parseKubernetesVersion(flags.kubernetesVersion)
+      : environmentVersion();
     const { values, fieldPaths, warnings } = await translate(config, {
       name: name || DEFAULT_NAME,
       fallbackVersion,

@@ -4,7 +4,6 @@
 import { resolve } from "node:path";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { decodeRequest } from "../../../cluster/lifecycle/launch-options.ts";
-import { environmentVersion } from "../../../cluster/model/default-version.ts";
 import { fieldPlaceholder, type SpecValues, settingRows } from "../../../cluster/model/spec.ts";
 import { absolutePath } from "../../../cluster/model/stored-path.ts";
 import { flagOf } from "../../../cluster/spec/changes.ts";
@@ -50,15 +49,6 @@ export const withName = (
   { name: _, ...request }: SpecValues,
   name: string | undefined,
 ): SpecValues => (name ? { ...request, name } : request);
-
-/**
- * Defaults the version to $KUBUN_KUBERNETES_VERSION. Use it for new clusters only: a shell's
- * profile must not upgrade an existing one.
- */
-export function withEnvironmentVersion(request: SpecValues): SpecValues {
-  const kubernetesVersion = request.kubernetesVersion ?? environmentVersion();
-  return kubernetesVersion ? { ...request, kubernetesVersion } : request;
-}
 
 /**
  * Runs `work` with the settings from --config, overridden by flags. An error about a field of the

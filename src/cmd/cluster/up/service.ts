@@ -1,14 +1,13 @@
 // The flags of `kubun install up`, for a service that runs in another directory.
 import { resolve } from "node:path";
 import { combineEdits, type ListEdit } from "../../../api/options/list-edit.ts";
-import { checkServiceSpec } from "../../../cluster/lifecycle/checks.ts";
-import type { Decision } from "../../../cluster/lifecycle/decision.ts";
-import { checkLaterServiceStart, decideService } from "../../../cluster/lifecycle/preview.ts";
 import { workingDirOf } from "../../../cluster/lifecycle/service/service.ts";
+import { checkNotHalfDeleted } from "../../../cluster/model/change.ts";
 import type { DataDir } from "../../../cluster/model/data-dir.ts";
 import { settingRows } from "../../../cluster/model/spec.ts";
 import { specToValues } from "../../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../../cluster/model/stored-path.ts";
+import type { StartRequest } from "../../../cluster/plan/facts.ts";
 import { flagOf } from "../../../cluster/spec/changes.ts";
 import { mapSpecPaths } from "../../../cluster/spec/files.ts";
 import { isEditedKey, itemsOf } from "../../../cluster/spec/lists.ts";
@@ -16,7 +15,6 @@ import { clusterToInspect, clusterToStart } from "../../model/find-cluster.ts";
 import type { FlagSource } from "../../model/flag-file.ts";
 import type { RawFlagValues } from "../../model/flags.ts";
 import { editFlag } from "./list-flags.ts";
-import { reporter } from "./report.ts";
 import { withName, withSpecValues } from "./request.ts";
 import { readSpecFile } from "./spec-file.ts";
 
@@ -80,32 +78,25 @@ export async function adoptedCluster(texts: RawFlagValues): Promise<DataDir | un
   return dir.read() && dir;
 }
 
-/** Throws a UsageError for flags that `up` would refuse on any machine. */
-export const checkLaterService = (flagSource: FlagSource, dataDir: DataDir): Promise<void> =>
-  withSpecValues(
-    flagSource,
-    async (request) => {
-      checkServiceSpec(request);
-      (await checkLaterServiceStart(dataDir, request)).forEach(reporter.warn);
-    },
-    workingDirOf("up"),
-  );
-
-/** The decision for the flags of a settings file. Unless it is a preview, a refusal throws. */
-export const decideUpService = (
+/**
+ * Runs `work` with the request in the flags of a settings file. An error about a field of a
+ * ClusterSpec gets its line.
+ */
+export const withServiceRequest = <T>(
   flagSource: FlagSource,
   dataDir: DataDir,
-  isPreview: boolean,
-): Promise<Decision> =>
+  handOver: "now" | "later",
+  work: (request: StartRequest) => Promise<T>,
+): Promise<T> =>
   withSpecValues(
     flagSource,
-    (request) => {
-      checkServiceSpec(request);
-      const select = isPreview ? clusterToInspect : clusterToStart;
-      const { dir, name } = select({ name: request.name, "data-dir": dataDir.path });
+    (settings) => {
+      if (handOver === "later") return work({ role: "cluster", settings, handOver });
+      const { dir, name } = clusterToInspect({ name: settings.name, "data-dir": dataDir.path });
+      checkNotHalfDeleted(dir);
       const file = flagSource.given.has("kubeconfig") && String(flagSource.values.kubeconfig);
       const kubeconfig = file ? resolve(workingDirOf("up"), file) : undefined;
-      return decideService(dir, withName(request, name), { isPreview, kubeconfig });
+      return work({ role: "cluster", settings: withName(settings, name), handOver, kubeconfig });
     },
     workingDirOf("up"),
   );

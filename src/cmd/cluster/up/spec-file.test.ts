@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { kubunDistribution } from "../../../cluster/distribution.ts";
+import { accept, makePlan } from "../../../cluster/lifecycle/accepted-plan.ts";
 import type { ClusterFile } from "../../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../../cluster/model/data-dir.ts";
 import { chooseDistributionsBy } from "../../../cluster/model/distribution.ts";
@@ -12,12 +13,12 @@ import { resolveSpec } from "../../../cluster/spec/resolve.ts";
 import { SpecError } from "../../../components/model/spec-error.ts";
 import { mergeConfigFile } from "../../model/flag-file.ts";
 import { parseFlags } from "../../model/flags.ts";
-import { specFileOf } from "../config.ts";
 import { parseRawFlags, settingsText } from "../install/settings-file.ts";
 import up from "../up.ts";
 import { allFlags } from "./flags.ts";
 import { withSpecValues } from "./request.ts";
-import { checkLaterService, flagsForService } from "./service.ts";
+import { flagsForService, withServiceRequest } from "./service.ts";
+import { specFileOf } from "./spec-document.ts";
 import { readSpecFile } from "./spec-file.ts";
 
 chooseDistributionsBy(async () => kubunDistribution);
@@ -43,6 +44,7 @@ test("every flag of up has a field, except those about this process and this use
     "detached-child",
     "dry-run",
     "kubeconfig",
+    "output",
     "owner",
     "preload",
     "request",
@@ -198,8 +200,11 @@ test("a service gets absolute paths in arguments, and none that up would refuse"
   );
   expect(saved.get("kubelet-arg")).toEqual([`pod-manifest-path=${resolve("pods")}`, "max-pods=5"]);
   const file = save(`${HEAD}apiServer: { args: { secure-port: 1 } }\n`);
+  const data = new DataDir(join(dir, "data"));
   await expect(
-    checkLaterService(parseFlags(up, [`--config=${file}`]), new DataDir(join(dir, "data"))),
+    withServiceRequest(parseFlags(up, [`--config=${file}`]), data, "later", async (request) =>
+      accept(await makePlan(data, request), () => {}),
+    ),
   ).rejects.toThrow(`${file}:3: apiServer.args: --secure-port=1 is not supported`);
 });
 

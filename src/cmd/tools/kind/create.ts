@@ -1,7 +1,7 @@
 // `kind create cluster`
 
 import { checkKubeconfig } from "../../../cluster/credentials/kubeconfig/kubeconfig.ts";
-import { warningsIn } from "../../../cluster/doctor/finding.ts";
+import { warningsIn } from "../../../cluster/doctor/rules.ts";
 import { parseClusterName } from "../../../cluster/model/cluster-name.ts";
 import { checkLinux } from "../../../cluster/model/needs-linux.ts";
 import { specSettings } from "../../../cluster/model/spec.ts";

@@ -1,5 +1,8 @@
 // `kubun history forget`
 
+import { existsSync } from "node:fs";
+import { knownClusters } from "../../../cluster/catalog/catalog.ts";
+import { oldSecretsNote, wayBackFile } from "../../../cluster/model/way-back.ts";
 import { userConfig, userKubeconfig } from "../../model/api-config.ts";
 import { clusterFlags } from "../../model/find-cluster.ts";
 import { command, optionalText, UsageError } from "../../model/flags.ts";
@@ -46,5 +49,8 @@ export default command({
     process.stdout.write(
       `Erased ${changes} ${changes === 1 ? "change" : "changes"} of ${resource}/${name}.\n`,
     );
+    for (const known of knownClusters())
+      if (known.cluster?.server === config.server && existsSync(wayBackFile(known)))
+        process.stdout.write(`${oldSecretsNote(wayBackFile(known))}.\n`);
   },
 });

@@ -1,8 +1,8 @@
 // What makes each check of a start refuse, and how a user follows what it prints.
 
 import { dirname } from "node:path";
-import type { CheckName } from "../../../../src/cluster/lifecycle/decision.ts";
 import { INSTALLED_EXECUTABLE } from "../../../../src/cluster/lifecycle/service/service.ts";
+import type { ProbeName } from "../../../../src/cluster/plan/facts.ts";
 import { executable } from "../../../../src/testing/executable.ts";
 import { root } from "../tools.ts";
 import type { WayName } from "./ways.ts";
@@ -121,8 +121,11 @@ const invalidCorefile = {
   remedy: { commands: /'(\S*kubun [^']*)'/g },
 } satisfies Case;
 
-/** The type has a key for each check, so that none is added without a case. */
-export const cases: Record<CheckName, readonly Case[]> = {
+/** What the plan refuses without a probe of its own. */
+type Rule = "access" | "platform" | "kube-proxy";
+
+/** The type has a key for each probe that can refuse, so that none is added without a case. */
+export const cases: Record<Exclude<ProbeName, "published ports"> | Rule, readonly Case[]> = {
   access: [
     {
       title: "the record says that root runs it",
@@ -389,6 +392,51 @@ export const cases: Record<CheckName, readonly Case[]> = {
       remedy: { words: [/choose another port with --registry-port/, ""] },
     },
   ],
+  port: [
+    {
+      title: "the API server of running namespaces is to move to a port that is in use",
+      refuses: ["rootless", "kind"],
+      staysUp: true,
+      fault: listen(7443),
+      flags: "--port 7443",
+      refusal: /--port 7443 is in use/,
+      remedy: { words: [/such as 7444/, ":"] },
+    },
+  ],
+  change: [
+    {
+      title: "the MTU of running pods is to change",
+      refuses: ["named", "rootless"],
+      staysUp: true,
+      flags: "--mtu 1400",
+      refusal: /These commands apply it, and restart all pods/,
+      remedy: { commands: LINES },
+    },
+  ],
+  CRDs: [
+    {
+      title: "a CRD in a built-in API version has an object",
+      refuses: ["named"],
+      release: "0.9.0",
+      objects: `kubectl apply -f - <<END
+{ apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
+  metadata: { name: widgets.networking.k8s.io, annotations: { api-approved.kubernetes.io: unapproved } },
+  spec: { group: networking.k8s.io, scope: Cluster, names: { plural: widgets, kind: Widget },
+    versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }] } }
+END
+        until echo '{"apiVersion":"networking.k8s.io/v1","kind":"Widget","metadata":{"name":"a"}}' |
+          kubectl create --raw /apis/networking.k8s.io/v1/widgets -f -; do sleep 0.1; done`,
+      staysUp: true,
+      flags: "--tls-san a.example",
+      refusal: /the objects of the CRD widgets.networking.k8s.io would no longer be served/,
+      remedy: {
+        words: [
+          /while the previous kubun runs the cluster, .* delete this one/,
+          "KUBUN_KUBECTL_MIRROR=http://127.0.0.1:1 kubun kubectl --name dev delete crd widgets.networking.k8s.io; kubun down --name dev",
+        ],
+      },
+    },
+  ],
   restart: [
     {
       title: "the disk of a running cluster is full",
@@ -458,7 +506,7 @@ export const cases: Record<CheckName, readonly Case[]> = {
       fault: `echo ${programFile("conmon")} ${programFile("apt-get")} >hidden
         for file in $(cat hidden); do mount --bind /dev/null $file; done`,
       refusal: /conmon.* records the logs/,
-      remedy: { words: [/Install them/, "umount $(cat hidden)"] },
+      remedy: { words: [/install that/, "umount $(cat hidden)"] },
     },
     {
       title: "the executable is cut off",

@@ -1,25 +1,26 @@
-// `kubun up` for an ordinary user, or with isolated nodes: creates the cluster's namespaces, and
-// continues in them.
+// Carries out the action "enter-namespaces", for an ordinary user or isolated nodes: creates the
+// cluster's namespaces if it has none, and continues in them.
 import { existsSync } from "node:fs";
 import { userKubeconfigs } from "../credentials/kubeconfig/user-config.ts";
 import { checkNamespaces } from "../doctor/no-containers.ts";
 import { freePort } from "../machine/choose-port.ts";
 import { hostCidrOf, hostNetwork } from "../machine/hosts/addresses.ts";
 import {
-  canUseNamespaces,
   createNamespaces,
   removeNamespaces,
   runInNamespaces,
 } from "../machine/namespaces/namespaces.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
+import type { SpecValues } from "../model/spec.ts";
 import { isRoot } from "../model/user.ts";
+import type { Start } from "../plan/intent.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { pathsOf } from "../spec/files.ts";
-import type { PendingUp } from "./provider.ts";
+import { type LaunchOptions, upCommand } from "./launch-options.ts";
+import { reserve } from "./reserve.ts";
 
 const USAGE_EXIT_CODE = 2;
 
@@ -27,12 +28,12 @@ const USAGE_EXIT_CODE = 2;
  * Chooses the CIDRs and the port outside the namespaces, where the host's routes and listening
  * ports are visible. Returns the port.
  */
-async function prepare(up: PendingUp, stored: ClusterFile | undefined): Promise<number> {
-  const { dir, spec } = up;
+async function prepare(dir: DataDir, start: Start, given: SpecValues): Promise<number> {
+  const { stored, spec } = start;
   if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
   const port = spec.port || (await freePort("127.0.0.1", 0));
-  return up.reserve({ ...spec, port }).port;
+  return reserve(dir, { ...start, stored: dir.read(), spec: { ...spec, port } }, given).port;
 }
 
 /**
@@ -56,11 +57,8 @@ async function prepareAsRoot(dir: DataDir): Promise<void> {
 }
 
 /** The machine's files and directories that the control plane reads or writes. */
-async function userPaths(
-  { spec, kubeconfig }: PendingUp,
-  stored: ClusterFile | undefined,
-): Promise<string[]> {
-  const kubeconfigs = [kubeconfig, ...userKubeconfigs(), ...(stored?.kubeconfigs ?? [])];
+async function userPaths({ spec, request, stored }: Start): Promise<string[]> {
+  const kubeconfigs = [request.kubeconfig, ...userKubeconfigs(), ...(stored?.kubeconfigs ?? [])];
   return [
     ...kubeconfigs,
     spec.backupTo,
@@ -84,24 +82,25 @@ async function cleanUpFailedStart(dir: DataDir, isNew: boolean): Promise<void> {
  * Resolves with the exit code. The namespaces stay for as long as the cluster or its containers
  * run.
  */
-export async function upInNamespaces(up: PendingUp): Promise<number> {
-  const { dir, spec, request } = up;
-  const stored = dir.read();
-  const needsNewNamespaces = !stored || !canUseNamespaces(stored);
-  // Inside the namespaces, a busy port of the machine would show only after the control plane has
-  // started, and perhaps upgraded.
-  if (!needsNewNamespaces) up.checkPortChange(stored);
-  const innerRequest = needsNewNamespaces
-    ? { ...request, port: await prepare(up, stored) }
-    : request;
+export async function upInNamespaces(
+  dir: DataDir,
+  start: Start,
+  given: SpecValues,
+  options: LaunchOptions,
+): Promise<number> {
+  const { stored, provider, namespaces } = start;
+  const needsNewNamespaces = namespaces !== "usable";
+  const settings = needsNewNamespaces
+    ? { ...given, port: await prepare(dir, start, given) }
+    : given;
   let code: number | undefined;
   try {
-    if (needsNewNamespaces && spec.isolateNodes) allocateNodeAddresses(dir);
-    if (needsNewNamespaces) await createNamespaces(dir, await userPaths(up, stored));
+    if (needsNewNamespaces && provider.hasOwnNodes) allocateNodeAddresses(dir);
+    if (needsNewNamespaces) await createNamespaces(dir, await userPaths(start));
     if (isRoot()) await prepareAsRoot(dir);
     // In the foreground, the command inside takes the lock, because only it sees the start end.
-    if (!up.detach) dir.lock?.release();
-    code = await runInNamespaces(dir, dir.read()!, up.commandFor(innerRequest));
+    if (!options.detach) dir.lock?.release();
+    code = await runInNamespaces(dir, dir.read()!, upCommand(dir.path, settings, options));
     return code;
   } catch (error) {
     // Probe only now, so that a machine that works does not wait for it.

@@ -1,11 +1,11 @@
 // The complete commands for a change that `up` refuses to make by itself.
 import { resolve } from "node:path";
-import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { checkNetwork } from "../model/network-choice.ts";
 import { clusterSelectorFlag, remedyLine } from "../model/remedy.ts";
 import { isService } from "../model/service-variable.ts";
@@ -13,23 +13,19 @@ import type { SettingKey, SpecValues } from "../model/spec.ts";
 import { isSameValue, specToValues } from "../model/spec-values.ts";
 import { namedClusterDir } from "../model/state-dir.ts";
 import { isRoot } from "../model/user.ts";
-import { flagsOfValues, type RefusedChange } from "../spec/changes.ts";
+import type { StartRequest } from "../plan/facts.ts";
+import type { Start } from "../plan/intent.ts";
+import { flagsOfValues, RefusedChange } from "../spec/changes.ts";
 import { mapSpecPaths } from "../spec/files.ts";
 import { editBetween, isEditedKey, itemsOf } from "../spec/lists.ts";
-import { type ResolveContext, resolveSpec } from "../spec/resolve.ts";
-import { checkSpec } from "./checks.ts";
-import type { LaunchOptions } from "./launch-options.ts";
+import { resolveSpec } from "../spec/resolve.ts";
+import { resolveContextOf } from "./context.ts";
+import { checkSpec } from "./settings.ts";
 
 const keysOf = (values: SpecValues): SettingKey[] => Object.keys(values) as SettingKey[];
 
 export const pickValues = (values: SpecValues, keys: readonly SettingKey[]): SpecValues =>
   Object.fromEntries(keys.map((key) => [key, values[key]]));
-
-export const stoppedIn = ({ path }: DataDir): ResolveContext => ({
-  path,
-  state: "stopped",
-  nodeName: nodeNameOf(),
-});
 
 /** The values that differ from `base`. */
 const difference = (values: SpecValues, base: SpecValues): SpecValues =>
@@ -43,7 +39,8 @@ const difference = (values: SpecValues, base: SpecValues): SpecValues =>
  * @throws SpecError if no cluster can have the request
  */
 function valuesOfReplacement(dir: DataDir, stored: ClusterFile, request: SpecValues): SpecValues {
-  const specOf = (values: SpecValues) => resolveSpec(undefined, values, stoppedIn(dir));
+  const specOf = (values: SpecValues) =>
+    resolveSpec(undefined, values, resolveContextOf(dir, undefined));
   const isValid = (values: SpecValues): boolean => {
     try {
       return Boolean(specOf(values));
@@ -67,7 +64,7 @@ function valuesOfReplacement(dir: DataDir, stored: ClusterFile, request: SpecVal
   return difference(values, defaults);
 }
 
-const optionFlags = ({ kubeconfig, owner, verbosity }: LaunchOptions): string[] => [
+const optionFlags = ({ kubeconfig, owner, verbosity }: StartRequest): string[] => [
   ...(kubeconfig ? [`--kubeconfig=${kubeconfig}`] : []),
   ...(owner ? [`--owner=${owner.uid}:${owner.gid}`] : []),
   ...(verbosity ? [`--v=${verbosity}`] : []),
@@ -100,14 +97,13 @@ const introductions = {
   delete: "These commands delete the cluster with its objects and volumes, and create it again",
 } as const;
 
-/** Adds the commands to the refusal. The request has its paths as cluster.json stores them. */
-export async function withCommands(
+async function withCommands(
   refusal: RefusedChange,
   dir: DataDir,
-  request: SpecValues,
-  options: LaunchOptions,
+  stored: ClusterFile,
+  options: StartRequest,
 ): Promise<SpecError> {
-  const stored = dir.read()!;
+  const request = options.settings;
   const { prerequisite, template } = refusal;
   const deletes = prerequisite === "delete";
   if (deletes && roleOf(stored) !== "first") return refusal;
@@ -119,7 +115,7 @@ export async function withCommands(
   const spec = resolveSpec(
     kept,
     deletes ? { name: stored.name, ...values } : request,
-    stoppedIn(dir),
+    resolveContextOf(dir, kept, "stopped"),
   );
   await checkSpec(dir, kept, spec, values);
   if (spec.runtime !== "none" && isRoot()) await checkNetwork(spec);
@@ -140,4 +136,17 @@ export async function withCommands(
   }[prerequisite];
   const lines = [...before, start].map((line) => `\n  ${line}`).join("");
   return new SpecError(`${template}\nNothing was changed. ${introductions[prerequisite]}:${lines}`);
+}
+
+/** Throws for a change that the cluster cannot take as it is, with the commands that make it. */
+export async function checkChange(start: Start, dir: DataDir): Promise<void> {
+  const stored = start.stored!;
+  try {
+    if (start.refusedChange) throw start.refusedChange;
+    await (await distributionOf(stored)).settings.checkChange(dir, stored, start.spec);
+  } catch (error) {
+    throw error instanceof RefusedChange
+      ? await withCommands(error, dir, stored, start.request)
+      : error;
+  }
 }

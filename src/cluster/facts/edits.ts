@@ -5,25 +5,23 @@ import { checkKeyChange } from "../change/transaction.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { withFlagRules } from "../model/distribution.ts";
-import { noteServiceEdit, service } from "../model/service-start.ts";
+import { service } from "../model/service-start.ts";
 import { userEncryptionConfig } from "../model/spec.ts";
+import type { Edits, StartRequest } from "../plan/facts.ts";
 import { statusSocketPath } from "../processes/status-socket.ts";
 import { isRestarting } from "../processes/supervisor.ts";
 import { checkArguments } from "../spec/check.ts";
-import { editedInputs, editsToIgnore, type Occasion, rejectEdits } from "../spec/copies.ts";
+import {
+  editedInputs,
+  editsToIgnore,
+  inputsToReread,
+  type Occasion,
+  rejectEdits,
+} from "../spec/copies.ts";
 import { pathsOf } from "../spec/files.ts";
 import { checkKubelets } from "./kubelet-settings.ts";
 
-export interface ChosenEdits {
-  /** The directory as the start will read it. Only the main process records that choice. */
-  dir: DataDir;
-  /** The edited files that the request names. */
-  requested: readonly string[];
-  /** Those that it does not name, of a cluster whose pods still run. That must come back anyway. */
-  optional: readonly string[];
-}
-
-const hasEnded = (cluster: ClusterFile): boolean =>
+export const hasEnded = (cluster: ClusterFile): boolean =>
   cluster.pid !== undefined && !isRunning(cluster);
 
 function occasionOf(stored: ClusterFile): Occasion {
@@ -33,24 +31,28 @@ function occasionOf(stored: ClusterFile): Occasion {
   return hasCrashed || isRestarting(stored) ? "crash" : "request";
 }
 
-/** @param inRequest the input files that the request names */
-export async function chooseEdits(
+export async function gatherEdits(
   dir: DataDir,
-  stored: ClusterFile,
-  inRequest: readonly string[],
-): Promise<ChosenEdits> {
+  stored: ClusterFile | undefined,
+  { settings, handOver }: StartRequest,
+): Promise<Edits> {
+  if (!stored) return { ignored: undefined, requested: [], others: [], toReread: [] };
   const occasion = occasionOf(stored);
   // A service tries all edits at each start, because an earlier failure may have had another cause.
-  const ofService = service.start && stored.server ? await pathsOf(stored, "input") : [];
-  const named = occasion === "fallback" ? [] : [...inRequest, ...ofService];
-  const ignoredEdits = await editsToIgnore(stored, dir, occasion, named);
-  const chosen = dir.withEdits({ ignoredEdits });
+  const triesAll = (service.start ?? handOver) && stored.server;
+  const paths = [
+    ...(await pathsOf(settings, "input")),
+    ...(triesAll ? await pathsOf(stored, "input") : []),
+  ];
+  const named = occasion === "fallback" ? [] : paths;
+  const ignored = await editsToIgnore(stored, dir, occasion, named);
+  const chosen = dir.withEdits({ ignoredEdits: ignored });
   const { requested = [], others = [] } = Object.groupBy(
     await editedInputs(stored, chosen),
     (path) => (named.includes(path) ? "requested" : "others"),
   );
-  if (requested.length > 0) noteServiceEdit();
-  return { dir: chosen, requested, optional: hasEnded(stored) ? others : [] };
+  const toReread = await inputsToReread(settings, chosen, stored.ignoredEdits);
+  return { ignored, requested, others, toReread };
 }
 
 const fails = (check: Promise<unknown>): Promise<boolean> =>
@@ -69,10 +71,10 @@ async function checkFiles(dir: DataDir, stored: ClusterFile): Promise<void> {
  * A refusal for any other reason leaves them to the next start.
  */
 export async function rejectFaultyEdits(
+  dir: DataDir,
   stored: ClusterFile,
-  { dir, requested, optional }: ChosenEdits,
+  edited: readonly string[],
 ): Promise<void> {
-  const edited = [...requested, ...optional];
   const keys = userEncryptionConfig(stored);
   if (keys && (await fails(checkKeyChange(dir, stored, stored))))
     rejectEdits(dir, [...edited, keys]);

@@ -8,7 +8,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { SOURCE_USE_FILE } from "../model/layout.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
-import { checkSpec } from "./checks.ts";
+import { checkSpec } from "./settings.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-checks-"));
 afterAll(() => rmSync(root, { recursive: true }));

@@ -1,22 +1,18 @@
 // Whether this kubun can open a cluster that another version has written, or still runs.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { migrateFiles } from "../../migrations/cluster/files.ts";
 import { migrationRefusal } from "../../migrations/cluster/mod.ts";
 import {
   hasTooOldNamespaces,
   isTooOldToTakeOver,
   TOO_OLD_TO_TAKE_OVER,
 } from "../../migrations/cluster/running.ts";
-import { FORMAT, wayBackNote } from "../../migrations/format.ts";
+import { FORMAT } from "../../migrations/format.ts";
 import { runningKubunVersion } from "../health/version.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
-import { UPGRADE_BACKUP } from "../model/layout.ts";
 import { clusterTitle } from "../model/title.ts";
-import { needsWayBack } from "../model/upgrade.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
-import type { Findings, Start } from "./start-request.ts";
 
 async function runsTooOldKubun(record: ClusterFile): Promise<boolean> {
   if (hasTooOldNamespaces(record)) return true;
@@ -37,15 +33,4 @@ export async function checkOpenable(dir: DataDir): Promise<void> {
     throw new UsageError(`${clusterTitle(dir)} ${TOO_OLD_TO_TAKE_OVER}`);
   const refusal = await migrationRefusal(record, dir.path);
   if (refusal) throw new UsageError(refusal);
-}
-
-export async function checkFormat({ dir, stored }: Start, { notes }: Findings): Promise<void> {
-  await checkOpenable(dir);
-  if (needsWayBack(dir, stored!)) notes.push(wayBackNote(dir.file(UPGRADE_BACKUP)));
-}
-
-/** Converts the files of a stopped cluster, so that the checks of its start see today's format. */
-export async function migrateStopped(dir: DataDir): Promise<void> {
-  const record = dir.read();
-  if (record && !isRunning(record)) await migrateFiles(record, dir);
 }

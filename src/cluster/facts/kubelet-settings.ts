@@ -30,7 +30,7 @@ export const changesKubelet = async (
   changedKeys(stored, spec).some((key) => kubeletKeys.includes(key)) ||
   (await editedInputs({ kubeletArgs: spec.kubeletArgs }, dir)).length > 0;
 
-/** Throws for a setting that this machine cannot support. The node's check judges the limits. */
+/** Throws for a setting that this machine cannot support. The node's rules cover the limits. */
 async function checkSupport(settings: KubeletSettings): Promise<void> {
   const { checkMachine } = await import("../../kubelet/check-machine.ts");
   const { readMachineInfo } = await import("../../kubelet/node/machine.ts");
