@@ -6,7 +6,7 @@ import { bytesOf } from "../../runtime/images/bytes.ts";
 const MAX_NAMED = 10;
 /** What editors, tools and earlier runs leave in any project. */
 const LITTER =
-  /\/(\.[^/]*|coverage|logs?|tmp|__pycache__|package-lock\.json)$|(\.(log|lockb?|tsbuildinfo|d\.ts|pyc)|~)$/;
+  /\/(\.[^/]*|cache|coverage|logs?|tmp|README\.md|__pycache__|package-lock\.json)$|(\.(log|lockb?|tsbuildinfo|d\.ts|pyc)|~)$/;
 
 function leavingOut(paths: readonly string[], why: string): string[] {
   const named = paths.slice(0, MAX_NAMED).map((bytes) => {

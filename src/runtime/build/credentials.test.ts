@@ -31,6 +31,7 @@ const ordinary: Record<string, string | Buffer> = {
   ...logins,
   "package.json": '{"scripts": {"start": "bun ."}}',
   ".env.example": "",
+  ".env.schema": "",
   "example.env": "",
   "env.ts": "",
   ".env.d/lib.py": "",

@@ -8,7 +8,7 @@ export const GIT_DIRECTORY = /\/\.git(\/|$)/;
 
 /** A .env file, unless its name marks it as a template. */
 export const ENV_FILE =
-  /\/(\.env([-._~][^/]*)?|[^/]+\.env|\.envrc|\.dev\.vars)(?<!(example|sample|template|dist)(\.env)?)$/;
+  /\/(\.env([-._~][^/]*)?|[^/]+\.env|\.envrc|\.dev\.vars)(?<!(example|sample|template|schema|dist)(\.env)?)$/;
 
 /** Where other programs keep their logins. A name proves nothing, so these only get a warning. */
 export const LOGIN =

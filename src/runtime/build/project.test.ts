@@ -161,6 +161,7 @@ test.each([
   [{ start: "next start" }, "dist/index.html", "next start serves .next"],
   [{ start: "vite preview" }, "dist/index.html", undefined],
   [{ start: "vite preview" }, "vite.config.ts", undefined],
+  [{ start: "bun run --cwd api main.ts" }, "api/main.ts", undefined],
   [{ start: "vite build && vite preview" }, "", undefined],
   [{ start: "vite preview", prestart: "bun run build" }, "", undefined],
 ])("the scripts %j with the file %p get the warning %p", async (scripts, file, warning) => {

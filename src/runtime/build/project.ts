@@ -108,7 +108,10 @@ const hasPackage = (context: BuildContext, directory: string): boolean =>
 
 /** These are not errors, because a script can create a file before it uses it. */
 function* startWarnings(context: BuildContext, manifest: PackageJson): Generator<string> {
-  for (const word of new Set(String(manifest.scripts?.start).split(/\s+/))) {
+  const words = new Set(String(manifest.scripts?.start).split(/\s+/));
+  // The words are then about another directory.
+  if (words.has("--cwd") || words.has("cd")) return;
+  for (const word of words) {
     if (SOURCE_FILE.test(word) && !isInImage(context, join("/", word)))
       yield `the start script names ${word}, which the image lacks: build it first, and check .dockerignore`;
     else if (
