@@ -10,6 +10,7 @@ import { type BuildFlag, layerDigestsDir } from "../../cluster/images/builders/b
 import { buildWith } from "../../cluster/images/builders/external.ts";
 import { explainFullDisk } from "../../cluster/model/full-disk.ts";
 import { chownToSudoUser } from "../../cluster/model/owner.ts";
+import { writeDurableStream } from "../../platform/files.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -24,7 +25,7 @@ import {
 import { BuildContext } from "../../runtime/build/context.ts";
 import { copiedCredentials } from "../../runtime/build/copied-credentials.ts";
 import { nameAndValue } from "../../runtime/build/dockerfile.ts";
-import { workTreeOf } from "../../runtime/build/git.ts";
+import { emptySubmodules, workTreeOf } from "../../runtime/build/git.ts";
 import { LayerDigests } from "../../runtime/build/layer-digests.ts";
 import { type FileFinder, whyNothingToRun } from "../../runtime/build/nothing-to-run.ts";
 import { ignoreLines, readBuildFile } from "../../runtime/build/patterns.ts";
@@ -33,7 +34,7 @@ import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
 import { type Selection, selectFiles } from "../../runtime/build/selection.ts";
 import { inspectArchive } from "../../runtime/images/archive.ts";
 import { MISSING_LABEL, missingFilesWarning } from "../../runtime/images/bun-userland.ts";
-import { quoted } from "../../runtime/images/bytes.ts";
+import { quoted, toByteString } from "../../runtime/images/bytes.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import {
   bool,
@@ -199,7 +200,7 @@ async function openDirectory(
   report: (choice: string) => void,
 ): Promise<Pick<Build, "context" | "dockerfile"> & { selection?: Selection; noCommand?: string }> {
   if (dockerfile !== undefined) return { context: new BuildContext(dir, dockerfile), dockerfile };
-  if (!which("git") && workTreeOf(dir))
+  if (!which("git") && workTreeOf(realPath(dir)))
     warn("git is not installed, so the build also copies the files that Git ignores");
   const project = isPackage(dir) ? await openProject(dir) : undefined;
   if (project) {
@@ -216,11 +217,15 @@ async function openDirectory(
   return { context, dockerfile, selection, noCommand: whyNoCommand(context) };
 }
 
+function checkDirectoryOf(file: string): void {
+  if (!existsSync(dirname(file)))
+    throw new UsageError(`cannot write ${file}: the directory ${dirname(file)} does not exist`);
+}
+
 /** Creates a file that belongs to the user, also under sudo, unless it exists. */
 async function createForUser(file: string): Promise<void> {
   if (existsSync(file)) return;
-  if (!existsSync(dirname(file)))
-    throw new UsageError(`cannot write ${file}: the directory ${dirname(file)} does not exist`);
+  checkDirectoryOf(file);
   await using created = await open(realPath(file), "wx");
   chownToSudoUser(created.fd);
 }
@@ -233,10 +238,19 @@ async function save(
   scratch: string,
 ): Promise<void> {
   const renamed = await renamedArchive(archive, names, join(scratch, "renamed"));
-  await createForUser(file);
-  await withProgress("writing", () => "", saveArchive(renamed, resolve(file))).catch(
-    (error: unknown) => Promise.reject(explainFullDisk(error, dirname(resolve(file)))),
-  );
+  checkDirectoryOf(file);
+  const existing = statSync(file, { throwIfNoEntry: false });
+  // A failure leaves an earlier archive whole. A device or a pipe is written in place.
+  const saved =
+    existing?.isFile() === false
+      ? saveArchive(renamed, file)
+      : writeDurableStream(realPath(file), existing?.mode ?? 0o666, (output) => {
+          chownToSudoUser(output.fd);
+          return saveArchive(renamed, file, output);
+        });
+  await withProgress("writing", () => "", saved).catch((error: unknown) => {
+    throw explainFullDisk(error, dirname(resolve(file)));
+  });
 }
 
 async function run(values: Values, directory: string | undefined): Promise<void> {
@@ -273,7 +287,11 @@ async function run(values: Values, directory: string | undefined): Promise<void>
     warn(
       `the build copies ${quoted(path.slice(1))}, which may hold secrets. To leave it out, add it to .dockerignore`,
     );
-  process.stderr.write(describeSelection(context, selection, values.quiet));
+  for (const path of selection ? await emptySubmodules(context.dir) : [])
+    if (context.find(toByteString(`/${path}`)))
+      warn(`the submodule ${path} is empty: run 'git submodule update --init --recursive'`);
+  // Also with --quiet, the application may need a file that is left out.
+  process.stderr.write(describeSelection(values.quiet ? [] : context.sensitivePaths, selection));
   if (values.output === "" && names.every((name) => name.endsWith(":latest")))
     warn(
       "a pod pulls the tag latest from a registry, unless it sets imagePullPolicy. Use another, as in -t NAME:1",

@@ -1,6 +1,5 @@
 // Imports an image into a cluster's nodes, for `image build`, `load` and `import`.
 import { statfsSync } from "node:fs";
-import { usageProblems } from "../../cluster/health/data-dir.ts";
 import type { ClusterImages } from "../../cluster/images/nodes.ts";
 import { isOutOfSpace } from "../../cluster/model/full-disk.ts";
 import { nodeHome } from "../../cluster/model/node-layout.ts";
@@ -19,7 +18,7 @@ export class FullDiskError extends Error {}
 export type Nodes = ClusterImages & Pick<OpenNodes, "owner">;
 
 /** The runtime's error names only the archive, which may be on another disk. */
-function withFullDisk(error: unknown, { owner }: Nodes): unknown {
+async function withFullDisk(error: unknown, { owner }: Nodes): Promise<unknown> {
   if (!isOutOfSpace(error)) return error;
   // The disk of another machine's node is known only by that node's name.
   if (!owner || error.message.startsWith("node "))
@@ -28,11 +27,12 @@ function withFullDisk(error: unknown, { owner }: Nodes): unknown {
     });
   const { dir, runtimeDir } = nodeHome(owner.dir, owner.cluster, 0);
   const path = runtimeDir === dir ? owner.dir.path : owner.dir.file("runtime-fs");
+  const { usageProblems } = await import("../../cluster/health/data-dir.ts");
   const usage = statfsSync(path);
   // The import has already removed what it had written.
   const { message, remedy } =
     usageProblems(path, usage).find(isError) ??
-    problem("DiskFull", path, formatFreeSpace(usage.bavail * usage.bsize));
+    problem("DiskNearlyFull", path, formatFreeSpace(usage.bavail * usage.bsize));
   return new FullDiskError(`the image does not fit: ${message}: ${remedy}`, { cause: error });
 }
 
@@ -47,7 +47,7 @@ export async function importInto(
       ...new Set(await withTransferProgress("importing", nodes, nodes.import(archive, names))),
     ];
   } catch (error) {
-    throw withFullDisk(error, nodes);
+    throw await withFullDisk(error, nodes);
   }
 }
 

@@ -1,6 +1,5 @@
 // Removes the earlier builds of an image, which would otherwise pile up during development.
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
-import { NamedImages } from "../../cluster/images/needed.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import type { ListedImage } from "../../runtime/targets/target.ts";
 import type { OpenNodes } from "./targets.ts";
@@ -44,6 +43,7 @@ export async function removeEarlierBuilds(
   if (!cluster || cluster.worker || !(isRunning(cluster) || cluster.hasSeparateComponents)) return;
   const earlier = new Set(earlierBuilds(await nodes.list(), names).map(({ id }) => id));
   if (earlier.size === 0) return;
+  const { NamedImages } = await import("../../cluster/images/needed.ts");
   const { readWorkloads } = await import("./workloads.ts");
   const named = new NamedImages(await readWorkloads(nodes));
   for (const node of nodes.byName.values())

@@ -417,6 +417,14 @@ unshare --mount sh -ec '${build}' "${executable}"`);
     expect(stderr).toMatch(/image prune --all --layer-cache/);
   });
 
+  test("an archive that does not fit leaves the earlier one whole", async () => {
+    const build = `mount -t tmpfs -o size=4m tmpfs small; echo earlier >small/a.tar
+      "$0" image build large -t large:1 -o small/a.tar || { ls -A small; cat small/a.tar; }`;
+    const { stdout, stderr } = await script(`unshare --mount sh -ec '${build}' "${executable}"`);
+    expect(stdout).toBe("a.tar\nearlier\n");
+    expect(stderr).toContain("small is full");
+  });
+
   test("under sudo, Docker builds and saves as the calling user, with the cluster's base images", async () => {
     mkdirSync(join(dir, "bin"));
     const calls = join(dir, "calls");

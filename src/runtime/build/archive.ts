@@ -1,10 +1,12 @@
 // Writes a built image as an OCI layout in a tar (image-spec, image-layout.md).
 
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream } from "node:fs";
+import { type FileHandle, writeFile } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { digestOf, type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
+import { MIB } from "../../platform/byte-size.ts";
 import { blobName } from "../images/archive.ts";
 import { toByteString } from "../images/bytes.ts";
 import { architecture, type ImageConfig } from "../images/oci.ts";
@@ -128,9 +130,17 @@ export function writeArchive(
   return { archive, id: digestOf(configBytes) };
 }
 
-/** Copies an archive to a file, gzipped if the file name ends in .gz or .tgz. */
-export async function saveArchive(archive: string, file: string): Promise<void> {
-  const source = createReadStream(archive);
-  if (/\.(gz|tgz)$/.test(file)) await pipeline(source, createGzip(), createWriteStream(file));
-  else await pipeline(source, createWriteStream(file));
+/**
+ * Copies an archive to a file, gzipped if the file name ends in .gz or .tgz.
+ * @param output is written in place of the file, and stays open
+ */
+export async function saveArchive(
+  archive: string,
+  file: string,
+  output: FileHandle | string = file,
+): Promise<void> {
+  const source = createReadStream(archive, { highWaterMark: MIB });
+  const write = (content: AsyncIterable<Uint8Array>): Promise<void> => writeFile(output, content);
+  if (/\.(gz|tgz)$/.test(file)) await pipeline(source, createGzip(), write);
+  else await write(source);
 }

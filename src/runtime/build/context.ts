@@ -58,6 +58,7 @@ export class BuildContext {
    */
   readonly sensitivePaths: string[] = [];
   readonly #root: string;
+  readonly #excluded: string[] = [];
   readonly #leftOut: ReadonlySet<string>;
   /**
    * The literal paths of "!" rules in the ignore file. Only these, such as a CA certificate, may be
@@ -84,36 +85,29 @@ export class BuildContext {
       );
     this.#explicitIncludes = exceptionsOf(lines).map(toByteString);
     this.#leftOut = leftOut;
-    this.excludedPaths = new Set(this.#scan("", IgnoreMatcher.of(lines), false).excludedPaths);
+    this.#scan("", IgnoreMatcher.of(lines), false);
+    this.excludedPaths = new Set(this.#excluded);
   }
 
-  /**
-   * Returns the topmost paths below a directory that are left out, and whether that is all of its
-   * content.
-   */
-  #scan(
-    directory: string,
-    rules: IgnoreMatcher,
-    isSensitive: boolean,
-  ): { excludedPaths: string[]; excludesAll: boolean } {
-    const excludedPaths: string[] = [];
-    let excludesAll = true;
+  /** Records what is excluded below a directory. Returns whether any entry is kept. */
+  #scan(directory: string, rules: IgnoreMatcher, isSensitive: boolean): boolean {
+    let keepsAny = false;
     for (const name of ifReadable(() => namesIn(this.#root + directory)) ?? []) {
       const path = `${directory}/${name}`;
-      const below = this.#excludedBelow(path, rules.child(text(name)), isSensitive);
-      for (const one of below ?? [path]) excludedPaths.push(one);
-      excludesAll &&= below === undefined;
+      const before = this.#excluded.length;
+      if (this.#keeps(path, rules.child(text(name)), isSensitive)) keepsAny = true;
+      // A directory stands for its entries.
+      else this.#excluded.splice(before, Number.POSITIVE_INFINITY, path);
     }
-    return { excludedPaths, excludesAll };
+    return keepsAny;
   }
 
-  /** Returns the topmost excluded paths below `path`, or undefined if `path` itself is excluded. */
-  #excludedBelow(path: string, rules: IgnoreMatcher, isInSensitive: boolean): string[] | undefined {
-    if (rules.ignoresAll || this.#leftOut.has(path)) return undefined;
+  #keeps(path: string, rules: IgnoreMatcher, isInSensitive: boolean): boolean {
+    if (rules.ignoresAll || this.#leftOut.has(path)) return false;
     const full = this.#root + path;
     const stats = ifReadable(() => lstatSync(bytesOf(full)));
     const isDirectory = stats?.isDirectory();
-    if (!isDirectory && rules.isIgnored) return undefined;
+    if (!isDirectory && rules.isIgnored) return false;
     const hasKeys =
       !isInSensitive &&
       ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full, stats)));
@@ -121,12 +115,11 @@ export class BuildContext {
     const isExplicitlyIncluded = !isDirectory && this.#explicitIncludes.includes(path);
     if (hasKeys && !rules.isIgnored && !isExplicitlyIncluded)
       this.sensitivePaths.push(text(path.slice(1)));
-    if (!isDirectory) return isSensitive && !isExplicitlyIncluded ? undefined : [];
+    if (!isDirectory) return !isSensitive || isExplicitlyIncluded;
     if (isSensitive && !this.#explicitIncludes.some((named) => named.startsWith(`${path}/`)))
-      return undefined;
-    const { excludedPaths, excludesAll } = this.#scan(path, rules, isSensitive);
+      return false;
     // An excluded directory is kept only if some of its content is included.
-    return excludesAll && (isSensitive || rules.isIgnored) ? undefined : excludedPaths;
+    return this.#scan(path, rules, isSensitive) || !(isSensitive || rules.isIgnored);
   }
 
   /**

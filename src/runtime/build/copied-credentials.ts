@@ -22,30 +22,22 @@ function credentialsAt(context: BuildContext, path: string, excluded: IgnoreMatc
   });
 }
 
-function sourcePaths(context: BuildContext, pattern: string): string[] {
-  try {
-    return sourcesOf(context, pattern).map(({ path }) => path);
-  } catch {
-    // The builder expands variables, and reports a source that is missing.
-    return [];
-  }
-}
-
 function copiedBy(context: BuildContext, { name, flags, json, rawArgs }: Instruction): string[] {
   if (!["COPY", "ADD"].includes(name) || flags.some((flag) => flag.name === "from")) return [];
   const excluded = flags.flatMap((flag) => (flag.name === "exclude" ? (flag.value ?? []) : []));
   const patterns = (json?.map(String) ?? rawArgs.split(WHITESPACE)).slice(0, -1);
-  return patterns
-    .flatMap((pattern) => sourcePaths(context, pattern))
-    .flatMap(
-      (path) => ifReadable(() => credentialsAt(context, path, IgnoreMatcher.of(excluded))) ?? [],
-    );
+  return patterns.flatMap((pattern) => {
+    try {
+      const rules = IgnoreMatcher.of(excluded);
+      return sourcesOf(context, pattern).flatMap(({ path }) => credentialsAt(context, path, rules));
+    } catch {
+      // The builder expands variables, and reports a source that is missing.
+      return [];
+    }
+  });
 }
 
-/**
- * Returns paths of the context.
- * @param dockerfile its text
- */
+/** Returns the paths of the credentials that a Dockerfile with this text copies. */
 export function copiedCredentials(context: BuildContext, dockerfile: string): string[] {
   const { instructions } = parseDockerfile(dockerfile);
   return [...new Set(instructions.flatMap((instruction) => copiedBy(context, instruction)))];

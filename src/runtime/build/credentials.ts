@@ -7,7 +7,7 @@ import { bytesOf } from "../images/bytes.ts";
 export const GIT_DIRECTORY = /\/\.git(\/|$)/;
 
 /** A .env file, unless its name marks it as a template. */
-export const ENV_FILE =
+const ENV_FILE =
   /\/(\.env([-._~][^/]*)?|[^/]+\.env|\.envrc|\.dev\.vars)(?<!(example|sample|template|schema|dist)(\.env)?)$/;
 
 /** Where other programs keep their logins. A name proves nothing, so these only get a warning. */

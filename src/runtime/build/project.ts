@@ -3,11 +3,12 @@
 import { existsSync, globSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import semver from "semver";
+import { readText } from "../../platform/files.ts";
 import { bytesOf, resolveSymlinks, toByteString } from "../images/bytes.ts";
 import { BuildContext } from "./context.ts";
 import { ignoreLines, readBuildFile } from "./patterns.ts";
 import { projectCopies, rootCopies } from "./project-copies.ts";
-import { type ProjectFiles, type Selection, selectFiles } from "./selection.ts";
+import { type Selection, selectFiles } from "./selection.ts";
 
 interface PackageJson {
   version?: unknown;
@@ -103,9 +104,6 @@ function membersOf(dir: string, { workspaces = [] }: PackageJson): string[] {
   return Array.from(members, (file) => dirname(`/${file}`));
 }
 
-const hasPackage = (context: BuildContext, directory: string): boolean =>
-  context.find(toByteString(join(directory, "package.json"))) !== undefined;
-
 /** These are not errors, because a script can create a file before it uses it. */
 function* startWarnings(context: BuildContext, manifest: PackageJson): Generator<string> {
   const words = new Set(String(manifest.scripts?.start).split(/\s+/));
@@ -184,38 +182,34 @@ export function whyNoCommand(context: BuildContext): string | undefined {
   if (!isPackage(dir)) return undefined;
   const manifest = readPackageJson(join(dir, "package.json")) ?? {};
   const member = membersOf(dir, manifest)
-    .filter((path) => hasPackage(context, path))
     .sort()
     .find((path) => readPackageJson(join(dir, path, "package.json"))?.scripts?.start);
   const script = member ? `bun run --cwd ${member.slice(1)} start` : scriptFromDev(manifest);
   return `package.json has no start script, so the image has only these files, and no Bun. To run them, add one such as "start": ${JSON.stringify(script)}`;
 }
 
-/** @param packages the directories of the root and of the workspace's members */
-function filesOf(dir: string, packages: readonly string[]): ProjectFiles {
-  const entryPoints: string[] = [];
-  const localPackages = new Map<string, string>();
-  for (const from of packages) {
-    const { scripts, main, dependencies, devDependencies } =
-      readPackageJson(join(dir, from, "package.json")) ?? {};
-    for (const [file] of `${scripts?.start} ${main}`.matchAll(/[\w./-]+\.[cm]?[jt]sx?\b/g))
-      entryPoints.push(toByteString(join(from, file)));
-    for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies })) {
-      const [, path] = /^(?:file:|link:|(?=\.{0,2}\/))(.*)/.exec(String(version)) ?? [];
-      const installed = [from, "/"]
-        .map((at) => join(dir, at, "node_modules", name))
-        .find(existsSync);
-      const copy = installed && realpathSync(installed);
-      if (!path || !copy?.startsWith(`${dir}/`) || !copy.includes("/node_modules/")) continue;
-      const source = resolve(dir + from, path);
-      const isDirectory = existsSync(join(source, "package.json"));
-      localPackages.set(
-        toByteString(copy.slice(dir.length)),
-        isDirectory ? realpathSync(source) : copy,
-      );
-    }
+/** The programs that the package.json or bunfig.toml in a directory of the project names. */
+function entryPointsOf(dir: string, from: string): string[] {
+  const { scripts, main } = readPackageJson(join(dir, from, "package.json")) ?? {};
+  // Its preload comes before the first table.
+  const preload = readText(join(dir, from, "bunfig.toml"))?.split(/^\[/m)[0];
+  const files = `${scripts?.start} ${main} ${preload}`.match(/[\w./-]+\.[cm]?[jt]sx?\b/g) ?? [];
+  return files.map((file) => join(from, file));
+}
+
+function localPackagesOf(dir: string, manifest: PackageJson): Map<string, string> {
+  const found = new Map<string, string>();
+  for (const [name, range] of Object.entries({
+    ...manifest.dependencies,
+    ...manifest.devDependencies,
+  })) {
+    const [, source] = /^(?:file:|link:|(?=\.{0,2}\/))(.*)/.exec(String(range)) ?? [];
+    const installed = join(dir, "node_modules", name);
+    const copy = source && existsSync(installed) ? realpathSync(installed) : "";
+    if (copy.startsWith(`${dir}/node_modules/`))
+      found.set(copy.slice(dir.length), resolve(dir, source!));
   }
-  return { entryPoints, localPackages };
+  return found;
 }
 
 /**
@@ -232,10 +226,13 @@ export async function openProject(dir: string): Promise<Project | undefined> {
     ...ignored.filter((line) => APPLIES_TO_DEPENDENCIES.test(line)),
   ];
   const packages = ["/", ...membersOf(dir, manifest)];
-  const selection = await selectFiles(dir, ignored, filesOf(realpathSync(dir), packages));
+  const selection = await selectFiles(dir, ignored, {
+    entryPoints: packages.flatMap((from) => entryPointsOf(dir, from)),
+    localPackages: localPackagesOf(realpathSync(dir), manifest),
+  });
   const context = new BuildContext(dir, undefined, lines, selection.leftOut);
   for (const from of packages)
-    if (from === "/" || hasPackage(context, from)) checkInstalled(context, from);
+    if (isInImage(context, toByteString(join(from, "package.json")))) checkInstalled(context, from);
   const copies = [...projectCopies(context), ...rootCopies(context)];
   const instructions = [
     "FROM kubun.dev/bun",

@@ -16,6 +16,7 @@ import { rounds, seeded } from "../../testing/seed.ts";
 import { configOf } from "../testing/archives.ts";
 import { buildImage } from "./build.ts";
 import { BuildContext } from "./context.ts";
+import { emptySubmodules } from "./git.ts";
 import { openProject } from "./project.ts";
 import { stageContext } from "./stage.ts";
 
@@ -88,6 +89,8 @@ describe.skipIf(lacks("git"))("in a repository", () => {
       "g/required.json": "{}",
       "g/locales/de.js": "",
       "g/text.sql": "",
+      "g/worker.ts": "",
+      "preload.gen.ts": "",
       "g/style.css": "",
       "g/client/package.json": '{"main": "main.cjs"}',
       "g/client/main.cjs": "",
@@ -95,7 +98,9 @@ describe.skipIf(lacks("git"))("in a repository", () => {
       "member/compiled/index.js": "",
     };
     const own = {
-      ".gitignore": "g\ncompiled",
+      ".gitignore": "g\ncompiled\n*.gen.ts",
+      "bunfig.toml": 'preload = ["./preload.gen.ts"]',
+      "seed.test.ts": 'import "./g/dump.sql";',
       "package.json": startedBy("index.ts", { imports: { "#sub": "./g/subpath.js" } }),
       "tsconfig.json": '{"compilerOptions": {"paths": {"@/*": ["./g/*"]}}}',
       "index.ts": `#!/usr/bin/env bun
@@ -103,6 +108,7 @@ describe.skipIf(lacks("git"))("in a repository", () => {
         import "member"; import "not-installed"; import "./g/.env"; import "./page.html";
         import sql from "./g/text.sql" with { type: "text" };
         import type { Unused } from "./g/types.ts";
+        new Worker(new URL("./g/worker.ts", import.meta.url));
         require("./g/required"); await import(\`./g/locales/\${language}.js\`);`,
       "page.html": '<link rel="stylesheet" href="g/style.css">',
       "template.ts": "<%= not a script %>",
@@ -236,6 +242,9 @@ describe.skipIf(lacks("git"))("in a repository", () => {
       expect((await copied(at("outer"))).filter((path) => path.startsWith(prefix))).toEqual(
         (await copied(join(at("clone"), project))).map((path) => prefix + path),
       );
+      expect(await emptySubmodules(at("outer"))).toEqual([]);
+      await git(at("outer"), "submodule", "deinit", "--force", "submodule");
+      expect(await emptySubmodules(at("outer"))).toEqual(["submodule"]);
     }
   }, 120_000);
 });

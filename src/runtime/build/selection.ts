@@ -1,11 +1,11 @@
 // Chooses the files of a build without a Dockerfile: what Git says belongs to the project, and what
 // its program needs besides. Paths are as in images/bytes.ts, and the root is "".
 import { existsSync, lstatSync, realpathSync, type Stats } from "node:fs";
-import { basename, dirname } from "node:path";
+import { dirname } from "node:path";
 import { bytesOf, toByteString } from "../images/bytes.ts";
 import { statOf } from "../images/merged-layers.ts";
 import { ifReadable, isDataDir } from "./context.ts";
-import { ENV_FILE, GIT_DIRECTORY, headOf, isSecret, LOGIN } from "./credentials.ts";
+import { GIT_DIRECTORY, headOf, isSecret, LOGIN } from "./credentials.ts";
 import { ignoredPaths } from "./git.ts";
 import { importedFiles } from "./imports.ts";
 import { namesIn } from "./layer.ts";
@@ -16,12 +16,13 @@ const OUTPUT =
   /\/(vendor|\.?venv|dist|build|out|target|generated|\.(next|nuxt|output|svelte-kit|react-router|vinxi))$/;
 /** These have sources in other projects, so they are output only if they are ignored as a whole. */
 const OUTPUT_IF_IGNORED = /\/(lib|bin|gen|public|static)$/;
-const SCRIPT = /\.[cm]?[jt]sx?$/;
+/** What only a test imports is not needed, and may be secret. These names are those of `bun test`. */
+const SCRIPT = /(?<![._](test|spec))\.[cm]?[jt]sx?$/;
 const COMPILED_SCRIPT = /\.([cm]?)js(\.map)?$/;
 const ELF_MAGIC = "\x7fELF";
 
-/** What a project's package.json files say about its files. */
-export interface ProjectFiles {
+/** What a project's package.json files say about its files. These paths are text. */
+interface ProjectFiles {
   /** The programs that it runs. */
   entryPoints: readonly string[];
   /** The dependencies that are copies of local directories, and those directories on this machine. */
@@ -37,7 +38,7 @@ export interface Selection {
   ignored: string[];
   /** The copied paths that are named like other programs' logins. */
   logins: string[];
-  /** The copied scripts, except those of published packages. */
+  /** The copied scripts on this machine, except tests and published packages. */
   scripts: string[];
 }
 
@@ -51,116 +52,108 @@ function isCompiled(file: string): boolean {
   return ["$1ts", "tsx"].some((type) => statOf(file.replace(COMPILED_SCRIPT, `.${type}`)));
 }
 
-/** The paths, and the directories above them. */
+/** The paths and the directories above them, as bytes. */
 function withParents(paths: readonly string[]): Set<string> {
   const all = new Set<string>();
-  for (const path of paths) for (let at = path; at !== "/"; at = dirname(at)) all.add(at);
+  for (const path of paths)
+    for (let at = path; at !== "/"; at = dirname(at)) all.add(toByteString(at));
   return all;
 }
 
-class Selector {
-  readonly #root: string;
-  readonly #lines: readonly string[];
-  readonly #project: ProjectFiles;
-  readonly #entryPoints: Set<string>;
-  /** The "!" rules that can copy a secret. One such as !src/** says nothing about those in src. */
-  readonly #namedSecrets: RegExp[];
-  readonly #repositories = new Map<string, Promise<string[]>>();
-  readonly #ignoredByGit = new Set<string>();
-  #imported = new Set<string>();
-  #result!: Selection;
+/** Walks the project once. @param imported the files to copy although Git ignores them */
+async function select(
+  dir: string,
+  lines: readonly string[],
+  project: ProjectFiles,
+  imported: readonly string[],
+): Promise<Selection> {
+  const root = toByteString(dir);
+  const found: Selection = {
+    leftOut: new Set(),
+    secrets: [],
+    ignored: [],
+    logins: [],
+    scripts: [],
+  };
+  const needed = withParents(imported);
+  const entryPoints = withParents(project.entryPoints);
+  const ignoredByGit = new Set<string>();
+  // A rule such as !src/** says nothing about the secrets in src.
+  const namedSecrets = exceptionsOf(lines)
+    .filter((pattern) => !/\/\*+$/.test(pattern))
+    .map((pattern) => compilePattern(pattern, true));
 
-  constructor(dir: string, lines: readonly string[], project: ProjectFiles) {
-    this.#root = toByteString(dir);
-    this.#lines = lines;
-    this.#project = project;
-    this.#entryPoints = withParents(project.entryPoints);
-    this.#namedSecrets = exceptionsOf(lines)
-      .filter((pattern) => !/\/\*+$/.test(pattern))
-      .map((pattern) => compilePattern(pattern, true));
+  async function askGit(directory: string, source = dir + directory): Promise<void> {
+    for (const path of await ignoredPaths(source)) ignoredByGit.add(directory + path);
   }
 
-  /** @param imported the files to copy although Git ignores them */
-  async select(imported: readonly string[]): Promise<Selection> {
-    this.#imported = withParents(imported);
-    this.#result = { leftOut: new Set(), secrets: [], ignored: [], logins: [], scripts: [] };
-    await this.#askGit("", text(this.#root));
-    await this.#visitEntries("", IgnoreMatcher.of(this.#lines), "each");
-    // Other lines do not apply to dependencies.
-    const exceptions = IgnoreMatcher.of(this.#lines.filter((line) => /^\s*!/.test(line)));
-    for (const [path, source] of this.#project.localPackages) {
-      const names = text(path).split("/").slice(1);
-      const rules = names.reduce((above, name) => above.child(name), exceptions);
-      await this.#askGit(path, source);
-      await this.#visitEntries(path, rules, "each");
-    }
-    return this.#result;
-  }
-
-  async #askGit(directory: string, source: string): Promise<void> {
-    for (const path of await this.#repositories.getOrInsertComputed(source, ignoredPaths))
-      this.#ignoredByGit.add(directory + path);
+  /** Git's scope at a path, from the one of its directory. */
+  function scopeAt(path: string, stats: Stats, rules: IgnoreMatcher, above: GitScope): GitScope {
+    if (above === "none" || rules.isIncluded) return "none";
+    if (above === "each" && stats.isDirectory() && OUTPUT.test(path)) return "none";
+    if (above === "each" && !ignoredByGit.has(text(path))) return "each";
+    // A generated package, such as Prisma's client, also reads files that it does not import.
+    if (needed.has(path) && stats.isDirectory() && statOf(`${root}${path}/package.json`))
+      return "none";
+    const isOutput =
+      entryPoints.has(path) ||
+      OUTPUT_IF_IGNORED.test(path) ||
+      (stats.isFile() && ifReadable(() => isCompiled(root + path)));
+    return above === "each" && isOutput ? "none" : "ignored";
   }
 
   /** Resolves to whether any entry is copied. */
-  async #visitEntries(directory: string, rules: IgnoreMatcher, scope: GitScope): Promise<boolean> {
-    const names = ifReadable(() => namesIn(this.#root + directory)) ?? [];
+  async function visitEntries(
+    directory: string,
+    rules: IgnoreMatcher,
+    scope: GitScope,
+  ): Promise<boolean> {
+    const names = ifReadable(() => namesIn(root + directory)) ?? [];
     // A submodule, or another repository inside this one.
-    if (scope === "each" && names.includes(".git"))
-      await this.#askGit(directory, text(this.#root + directory));
+    if (directory && scope === "each" && names.includes(".git")) await askGit(text(directory));
     let isAnyCopied = false;
     for (const name of names)
-      if (await this.#visit(`${directory}/${name}`, rules.child(text(name)), scope))
-        isAnyCopied = true;
+      if (await visit(`${directory}/${name}`, rules.child(text(name)), scope)) isAnyCopied = true;
     return isAnyCopied;
   }
 
   /** Resolves to whether the path is copied. */
-  async #visit(path: string, rules: IgnoreMatcher, scope: GitScope): Promise<boolean> {
-    const { leftOut, secrets, ignored, logins, scripts } = this.#result;
-    const stats = ifReadable(() => lstatSync(bytesOf(this.#root + path)));
+  async function visit(path: string, rules: IgnoreMatcher, above: GitScope): Promise<boolean> {
+    const stats = ifReadable(() => lstatSync(bytesOf(root + path)));
     if (!stats || (stats.isDirectory() ? rules.ignoresAll : rules.isIgnored)) return false;
     // Published packages are copied whole, and the context leaves out a cluster's keys.
-    if (basename(path) === "node_modules") return scope !== "ignored";
-    if (stats.isDirectory() && ifReadable(() => isDataDir(this.#root + path))) return false;
+    if (path.endsWith("/node_modules")) return above !== "ignored";
+    if (stats.isDirectory() && ifReadable(() => isDataDir(root + path))) return false;
 
-    const own = this.#scopeAt(path, stats, rules, scope);
-    const isUnused = own === "ignored" && !this.#imported.has(path);
-    const secret = isUnused
-      ? ENV_FILE.test(path) && stats.isFile()
-      : ifReadable(() => isSecret(this.#root, path, stats));
-    if (secret && this.#namedSecrets.some((pattern) => pattern.test(text(path)))) return true;
-    const isWithheld = secret || isUnused;
-    const namedBefore = ignored.length;
+    const secret = ifReadable(() => isSecret(root, path, stats));
+    if (secret && namedSecrets.some((pattern) => pattern.test(text(path)))) return true;
+    const scope = scopeAt(path, stats, rules, above);
+    const isWithheld = secret || (scope === "ignored" && !needed.has(path));
+    const namedBefore = found.ignored.length;
     const isEntered = stats.isDirectory() && (!isWithheld || rules.mayIncludeBelow);
-    const hasCopiedEntry = isEntered && (await this.#visitEntries(path, rules, own));
+    const hasCopiedEntry = isEntered && (await visitEntries(path, rules, scope));
     if (!isWithheld || hasCopiedEntry) {
-      if (LOGIN.test(path) && !rules.isIncluded) logins.push(path);
-      if (SCRIPT.test(path) && stats.isFile()) scripts.push(path);
+      if (LOGIN.test(path) && !rules.isIncluded) found.logins.push(path);
+      if (SCRIPT.test(path) && stats.isFile()) found.scripts.push(dir + text(path));
       return true;
     }
     // A directory stands for its entries.
-    ignored.length = namedBefore;
-    leftOut.add(path);
-    if (!GIT_DIRECTORY.test(path)) (secret ? secrets : ignored).push(path);
+    found.ignored.length = namedBefore;
+    found.leftOut.add(path);
+    if (!GIT_DIRECTORY.test(path)) found[secret ? "secrets" : "ignored"].push(path);
     return false;
   }
 
-  /** Git's scope at a path, from the one of its directory. */
-  #scopeAt(path: string, stats: Stats, rules: IgnoreMatcher, above: GitScope): GitScope {
-    if (above === "none" || rules.isIncluded) return "none";
-    if (above === "each" && stats.isDirectory() && OUTPUT.test(path)) return "none";
-    if (above === "each" && !this.#ignoredByGit.has(path)) return "each";
-    const full = this.#root + path;
-    // A generated package, such as Prisma's client, also reads files that it does not import.
-    if (this.#imported.has(path) && existsSync(bytesOf(`${full}/package.json`))) return "none";
-    const isOutput =
-      above === "each" &&
-      (this.#entryPoints.has(path) ||
-        OUTPUT_IF_IGNORED.test(path) ||
-        (stats.isFile() && ifReadable(() => isCompiled(full))));
-    return isOutput ? "none" : "ignored";
+  await askGit("");
+  await visitEntries("", IgnoreMatcher.of(lines), "each");
+  // Other lines do not apply to dependencies.
+  const exceptions = IgnoreMatcher.of(lines.filter((line) => /^\s*!/.test(line)));
+  for (const [copy, source] of project.localPackages) {
+    // The source may also be an archive.
+    if (existsSync(`${source}/package.json`)) await askGit(copy, source);
+    await visitEntries(toByteString(copy), exceptions.child(copy.slice(1)), "each");
   }
+  return found;
 }
 
 /**
@@ -168,17 +161,18 @@ class Selector {
  * @throws Error if Git fails
  */
 export async function selectFiles(
-  dir: string,
+  directory: string,
   lines: readonly string[],
   project: ProjectFiles = { entryPoints: [], localPackages: new Map() },
 ): Promise<Selection> {
-  const root = realpathSync(dir);
-  const selector = new Selector(root, lines, project);
-  const own = await selector.select([]);
+  const dir = realpathSync(directory);
+  const own = await select(dir, lines, project, []);
   if (own.ignored.length === 0 || own.scripts.length === 0) return own;
-  const imported = await importedFiles(
-    root,
-    own.scripts.map((path) => root + text(path)),
+  const imported = await importedFiles(dir, own.scripts);
+  return await select(
+    dir,
+    lines,
+    project,
+    imported.map((file) => file.slice(dir.length)),
   );
-  return await selector.select(imported.map((file) => toByteString(file.slice(root.length))));
 }

@@ -5,6 +5,8 @@ import { dirname, resolve } from "node:path";
 
 /** The template of import(`./locales/${name}.js`). As for bundlers, it must name a directory. */
 const COMPUTED_IMPORT = /\b(?:import|require)\(\s*`((?:\.\.?\/)+[^`$.][^`]*\$\{[^`]*)`/g;
+/** How a module names a worker, or a file beside it. */
+const MODULE_URL = /\bnew URL\(\s*["']([^"']+)["'],\s*import\.meta\.url\b/g;
 
 type Import = Pick<Bun.Import, "kind" | "path">;
 
@@ -14,9 +16,10 @@ function importsOfScript(file: string): Import[] {
   const computed = Array.from(source.matchAll(COMPUTED_IMPORT), ([, template]) =>
     globSync(`${template!.replace(/\$\{.*?\}/g, "*")}{,.[jt]s,.json}`, { cwd: dirname(file) }),
   );
+  const paths = [...computed.flat(), ...Array.from(source.matchAll(MODULE_URL), ([, url]) => url)];
   return [
     ...new Bun.Transpiler({ loader }).scanImports(source),
-    ...computed.flat().map((path) => ({ kind: "dynamic-import" as const, path: `./${path}` })),
+    ...paths.map((path) => ({ kind: "dynamic-import" as const, path: `./${path}` })),
   ];
 }
 
