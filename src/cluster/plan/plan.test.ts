@@ -156,6 +156,7 @@ describe("a start is refused", () => {
       /'kubun install join'/,
     ],
     [[service, { flags: { isolateNodes: true } }], /^ServiceUnsupported/],
+    [[stopped, service, { flags: { isolateNodes: true } }], /^ServiceUnsupported/],
     [[{ situation: { isLinux: false } }, user], /^PlatformUnsupported: a node needs Linux/],
     [[{ situation: { isLinux: false } }, noNode], /as your own user, without sudo/],
     [[user, { request: { owner: { uid: 1, gid: 1 } } }], /--owner needs root. Run:\n {2}SUDO/],

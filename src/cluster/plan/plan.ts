@@ -10,6 +10,7 @@ import { FORMAT, wayBackNote } from "../../migrations/format.ts";
 import { type Finding, isError } from "../model/finding.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
 import { needsWayBack, oldSecretsNote, wayBackFile } from "../model/way-back.ts";
+import { providerOf } from "../providers/choose.ts";
 import { unreadChangeWarnings } from "../spec/changes.ts";
 import { resetLines, settingChanges } from "../spec/describe.ts";
 import { resolveSpec } from "../spec/resolve.ts";
@@ -50,13 +51,14 @@ export interface Plan {
 
 /** The facts with their meaning, or the refusal of a request that needs no probe to be refused. */
 export function startOf(facts: Facts): Start | Finding {
+  const { role, handOver, settings } = facts.request;
+  // First, because the remedy of a refused change, to delete the cluster, would not help.
+  const ofService = handOver && providerOf({ ...facts.stored, ...settings }).refusals.service;
+  if (ofService) return refusal("service", "ServiceUnsupported", ofService);
   const intent = orRefusal(() => intentOf(facts));
   if (intent instanceof UsageError) return refusal(START, "RequestInvalid", templateOf(intent));
   const start = { ...facts, ...intent };
-  const { role, handOver } = facts.request;
   if (role !== "cluster" || intent.refusedChange?.prerequisite === "delete") return start;
-  const ofService = handOver && intent.provider.refusals.service;
-  if (ofService) return refusal("service", "ServiceUnsupported", ofService);
   const ofPlatform = handOver !== "later" && platformProblem(start);
   return ofPlatform ? refusal("platform", "PlatformUnsupported", ofPlatform) : start;
 }

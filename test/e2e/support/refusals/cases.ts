@@ -419,6 +419,7 @@ export const cases: Record<Exclude<ProbeName, "published ports"> | Rule, readonl
       refuses: ["named"],
       release: "0.9.0",
       objects: `kubectl apply -f - <<END
+---
 { apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
   metadata: { name: widgets.networking.k8s.io, annotations: { api-approved.kubernetes.io: unapproved } },
   spec: { group: networking.k8s.io, scope: Cluster, names: { plural: widgets, kind: Widget },
