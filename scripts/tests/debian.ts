@@ -74,6 +74,7 @@ export const packagesByBenchmark: Readonly<Record<string, readonly SystemPackage
   kind: [...nodePackages, cniPlugins, busybox],
   "kind-costs": [...nodePackages, busybox],
   kubelet: [...nodePackages, cniPlugins, busybox],
+  library: nodePackages,
   offload: [...networkPackages, iperf, ping, ethtool],
   overlay: [...networkPackages, iperf, ping, ethtool, etcd, etcdctl],
   playground: [],

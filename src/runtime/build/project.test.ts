@@ -1,3 +1,4 @@
+// @integration
 import { afterEach, beforeEach, describe, expect, setSystemTime, test } from "bun:test";
 import {
   chmodSync,
