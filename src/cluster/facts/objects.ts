@@ -6,7 +6,12 @@ import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts
 import type * as core from "../../api/gen/core/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
-import { CRD_KEYS, isShadowed, mayBeShadowed } from "../../migrations/cluster/10-shadowed-crds.ts";
+import {
+  CRD_KEYS,
+  isShadowed,
+  mayBeShadowed,
+  shadowedProblem,
+} from "../../migrations/cluster/10-shadowed-crds.ts";
 import { FORMAT } from "../../migrations/format.ts";
 import { errorMessage } from "../../platform/errors.ts";
 import { readJson } from "../../platform/files.ts";
@@ -131,9 +136,7 @@ export async function checkCrds(start: Start, dir: DataDir): Promise<Remarks | v
     if (!crd || !isShadowed(crd, builtIn)) continue;
     const keys = new RegExp(`^${RegExp.escape(`${crd.spec.group}/${crd.spec.names.plural}/`)}`);
     if ((await readStored(start, dir, "the CRDs", keys)).objects.size > 0)
-      throw new UsageError(
-        `the objects of the CRD ${crd.metadata.name} would no longer be served, because Kubernetes serves no CRD in a built-in API version: while the previous kubun runs the cluster, move them to a CRD of another group, and delete this one`,
-      );
+      throw new UsageError(shadowedProblem(crd));
   }
   return { warnings };
 }

@@ -446,7 +446,7 @@ export const problemKinds = {
 
 export type ProblemCode = keyof typeof problemKinds;
 
-/** A finding from this table. An earlier release reports no subject. */
+/** A finding from this table. */
 export interface Problem extends Finding {
   code: ProblemCode;
   severity: ProblemKind["severity"];

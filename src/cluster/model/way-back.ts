@@ -10,8 +10,8 @@ import { UPGRADE_BACKUP } from "./layout.ts";
 export const wayBackFile = (dir: { path: string }): string => join(dir.path, UPGRADE_BACKUP);
 
 /**
- * Whether the start of `spec` takes a step that the previous kubun or Kubernetes version could not
- * follow, with objects of which there is no other copy. A restored cluster has its backup.
+ * Whether the start of `spec` changes the format or the Kubernetes version, which cannot be undone,
+ * with objects of which there is no other copy. A restored cluster has its backup.
  */
 export const needsWayBack = (cluster: ClusterFile, spec: FeatureSpec): boolean =>
   (cluster.format < FORMAT || versionOf(cluster) !== versionOf(spec)) &&

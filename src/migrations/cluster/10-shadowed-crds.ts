@@ -14,3 +14,6 @@ export function isShadowed(
   const served = spec.versions.filter((version) => version.served);
   return served.length > 0 && served.every(({ name }) => builtIn.has(`${spec.group}/${name}`));
 }
+
+export const shadowedProblem = (crd: CustomResourceDefinition): string =>
+  `the objects of the CRD ${crd.metadata.name} would no longer be served, because Kubernetes serves no CRD in a built-in API version: while the previous kubun runs the cluster, move them to a CRD of another group, and delete this one`;
