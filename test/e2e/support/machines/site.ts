@@ -106,7 +106,8 @@ class Site {
     await this.#followAdvice(await up);
     this.#isRunning = true;
     // `up` refuses a port that is in use, so this server comes later.
-    if (machine.servers === "address" && !machine.publishesApi && !machine.hasWorker) {
+    const needsPort = machine.publishesApi || machine.hasWorker || machine.events.includes("up");
+    if (machine.servers === "address" && !needsPort) {
       const server = { kind: "otherPort", ips: [one.address], port: 6443 } as const;
       this.#sockets.listen(netnsOf(one), one.address, server.port);
       this.#targets.push({ ...server, name: "another program's 6443" });
