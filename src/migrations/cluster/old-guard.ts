@@ -1,5 +1,5 @@
 // The guard of a cluster that 0.11.0 has started, and that still runs.
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { tryReadJson } from "../../cluster/model/state-dir.ts";
 import type { PublishedPort } from "../../network/firewall/blocked-ports.ts";
@@ -25,7 +25,8 @@ function oldSettings(runDir: string): OldSettings | undefined {
  */
 export function hasOldNeighbor(runDir: string): boolean {
   const root = dirname(runDir);
-  return readdirSync(root).some((id) => join(root, id) !== runDir && oldSettings(join(root, id)));
+  const ids = existsSync(root) ? readdirSync(root) : [];
+  return ids.some((id) => join(root, id) !== runDir && oldSettings(join(root, id)));
 }
 
 /** The components' ports that it has opened to everyone in the machine's firewall. */
