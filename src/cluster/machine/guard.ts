@@ -3,7 +3,7 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Family, nthAddressInCidr } from "../../api/rules/ip.ts";
 import { ALLOW_UNENFORCED_POLICIES } from "../../api/rules/proxy-mode.ts";
-import { hasOldNeighbor } from "../../migrations/cluster/old-guard.ts";
+import { hasOldNeighbor, removeOldGuardChain } from "../../migrations/cluster/old-guard.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { findBackend, Guard, type GuardBackend } from "../../network/guard/guard.ts";
 import type { GuardSettings } from "../../network/model/model.ts";
@@ -83,6 +83,7 @@ export const newGuard = (host: GuardedHost): Guard =>
       ...(hasOldNeighbor(host.runDir) && { unforwarded: [] }),
     }),
     sockets: machineSockets,
+    onRemoved: removeOldGuardChain,
   });
 
 /** Throws a UsageError if the kernel has no firewall, unless the user has chosen to do without. */

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { tryReadJson } from "../../cluster/model/state-dir.ts";
 import type { PublishedPort } from "../../network/firewall/blocked-ports.ts";
 import { PortClaims } from "../../network/guard/port-claims.ts";
+import { LegacyChain } from "../../network/legacy-chain.ts";
 import { isLoopback, type Listener } from "../../network/model/ports.ts";
 
 type OldListener = Listener & { others?: string };
@@ -36,4 +37,10 @@ export function portsOpenedByOldGuard(clusterId: string, runDir: string): Publis
     ({ others, owner, address = "" }) =>
       others === "anyone" && !isLoopback(address) && !["a Service", "a host port"].includes(owner),
   );
+}
+
+/** Removes the chain of legacy iptables that only that guard had. Its other chains must be gone. */
+export function removeOldGuardChain(guardName: string): void {
+  for (const family of ["IPv4", "IPv6"] as const)
+    new LegacyChain({ family, table: "mangle", name: `${guardName.toUpperCase()}-MARK` }).remove();
 }

@@ -31,7 +31,7 @@ export interface InputFilter {
 export interface FirewallFacts {
   filters: readonly InputFilter[];
   published: readonly PublishedPort[];
-  /** Those that an earlier release, which still runs, has opened to everyone. */
+  /** Those that the running cluster has opened to everyone, and that its next start will not. */
   opened?: readonly PublishedPort[];
 }
 

@@ -60,6 +60,7 @@ export interface GuardOptions {
   name: string;
   runDir: string;
   nft?: Nft;
+  onRemoved?(name: string): void;
   originalSettings(families: readonly Family[]): OriginalSettings;
   /** What listens on these TCP ports of the machine, except on loopback. */
   sockets(ports: ReadonlySet<number>, settings: StoredSettings): Socket[];
@@ -228,6 +229,7 @@ export class Guard {
   async remove(): Promise<void> {
     await this.#remove("nftables");
     await this.#remove("iptables");
+    this.#options.onRemoved?.(this.name);
   }
 
   #file(name: string): string {

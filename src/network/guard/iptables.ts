@@ -70,14 +70,11 @@ function ruleTexts({ family, roles }: Model, rules: readonly Rule[]): string[] {
 
 export class LegacyGuard {
   readonly #chains: Record<"prerouting" | "input" | "forward", LegacyChain>;
-  /** 0.11.0 had this chain, and a cluster that was upgraded while it ran still has. */
-  readonly #unused: LegacyChain;
 
   /** @param name has at most 22 characters */
   constructor(family: Family, name: string) {
     const id = { family, table: "mangle" } as const;
     const prefix = name.toUpperCase();
-    this.#unused = new LegacyChain({ ...id, name: `${prefix}-MARK` });
     this.#chains = {
       prerouting: new LegacyChain({ ...id, hook: "PREROUTING", name: prefix }),
       input: new LegacyChain({ ...id, hook: "INPUT", name: `${prefix}-IN` }),
@@ -103,7 +100,7 @@ export class LegacyGuard {
   }
 
   remove(): void {
-    for (const chain of [...Object.values(this.#chains), this.#unused]) chain.remove();
+    for (const chain of Object.values(this.#chains)) chain.remove();
   }
 }
 
