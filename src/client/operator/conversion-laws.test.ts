@@ -170,10 +170,10 @@ test("checkConversions reports an object that has only what fails", async () => 
     z.object({}),
     z.object({ note: text, id: z.enum(["x"]), ports: z.array(z.int()).optional(), z: text }),
     () => ({ id: "x" }),
-    failIf((spec) => spec.ports?.includes(80)),
+    failIf((spec) => spec.ports?.includes(1)),
   );
   await expect(checkConversions(of)).rejects.toThrow(
-    'for the v2 object {"spec":{"id":"x","ports":[80]}}: cannot convert default/example',
+    'for the v2 object {"spec":{"id":"x","ports":[1]}}: cannot convert default/example',
   );
 });
 

@@ -9,16 +9,17 @@ import { samplesFor } from "./sample-values.ts";
 import { type Content, problemsOf, pruned, type Resource } from "./schema-fit.ts";
 
 /** Objects in which several fields vary at once. */
-const SEEDS = Array.from({ length: 100 }, (_, i) => `seed ${i}`);
+const SEEDS = Array.from({ length: 100 }, (_, i) => `${i} is the seed`);
 const MAX_PRINTED_LENGTH = 2000;
 
 /** Which law this object breaks. */
-function violationOf(of: Collection, object: Resource): string | undefined {
+function violationOf(of: Collection, object: Resource, repeats: boolean): string | undefined {
+  const convert = () => versionsInUse(of).map((version) => convertedTo(of, object, version));
   try {
-    for (const version of versionsInUse(of))
-      if (!deepEqual(convertedTo(of, object, version), convertedTo(of, object, version)))
-        return "converting it twice gives two results: up and down must depend only on the object";
-    return forgottenFieldsOf(of, convertedTo(of, object, versionsInUse(of)[0]!));
+    const views = convert();
+    if (repeats && !deepEqual(views, convert()))
+      return "converting it twice gives two results: up and down must depend only on the object";
+    return forgottenFieldsOf(of, views[0]!);
   } catch (error) {
     // Any field without a bound can outgrow the annotations.
     return (error as Error).cause instanceof TooLargeError ? undefined : (error as Error).message;
@@ -47,7 +48,8 @@ export function checkLaws(of: Collection, examples: readonly Resource[]): void {
     // The smallest object and its variants come first, because they show best what fails.
     for (const group of [bases, ...bases.map((base) => valid(variantsOf(schema, base))), samples])
       for (const content of group) {
-        const violation = violationOf(of, { apiVersion, kind: of.kind, metadata, ...content });
+        const object = { apiVersion, kind: of.kind, metadata, ...content };
+        const violation = violationOf(of, object, group === samples);
         const text = violation && stringifyJson(content).slice(0, MAX_PRINTED_LENGTH);
         if (text) throw new Error(`checkConversions: for the ${name} object ${text}: ${violation}`);
       }

@@ -12,7 +12,7 @@ const WORDS: readonly string[] = [
   ...["192.0.2.0/24", "2030-01-02", "2030-01-02T03:04:05Z", "YQ==", "* * * * *"],
   "123e4567-e89b-42d3-a456-426614174000",
 ];
-const NUMBERS: readonly number[] = [1, 0, 2, 3, 80, 1500, -1, 0.5, 1_000_000];
+const NUMBERS: readonly number[] = [1, 0, 2, 3, 80, 1500, -1, 0.5];
 
 /** The numbers around each bound that has such a name, and is less than the limit. */
 function around(schema: unknown, name: RegExp, limit: number): number[] {
@@ -26,20 +26,21 @@ function around(schema: unknown, name: RegExp, limit: number): number[] {
 /** A field can move or be renamed, so each field gets the bounds of all versions. */
 export function samplesFor(versions: Schema[]) {
   // The bounds of a 64-bit type say nothing, and no object has room for a longer string or list.
-  const numbers = [...NUMBERS, ...around(versions, /^m..imum$/, Number.MAX_SAFE_INTEGER)];
+  const numbers = [1, 1_000_000, ...around(versions, /^m..imum$/, Number.MAX_SAFE_INTEGER)];
   const lengths = around(versions, /^m..Length$/, 2 ** 21);
   const counts = around(versions, /^m..(Items|Properties)$/, 2 ** 16).filter((n) => n >= 0);
 
-  function scalarsOf(schema: Schema, words = WORDS): unknown[] {
-    const { multipleOf = 1 } = schema;
+  /** The values that the schema allows, of the given ones and of those around a bound. */
+  function scalarsOf(schema: Schema, given: unknown[] = [...WORDS, ...NUMBERS]): unknown[] {
+    const words = [...given.filter((each) => typeof each === "string"), ...WORDS];
     const padded = lengths.map((length) => {
       const shapes = words
         .values()
         .flatMap((word) => [word.padEnd(length, word.at(-1)), word.padStart(length, word[0])]);
       return shapes.find((each) => each.length === length && fits(each, schema));
     });
-    const amounts = numbers.flatMap((n) => [n * multipleOf, n, n + 0.5]);
-    const all = new Set(schema.enum ?? [...words, ...padded, ...amounts, false, true, null]);
+    const amounts = numbers.flatMap((n) => [n * (schema.multipleOf ?? 1), n, n + 0.5]);
+    const all = new Set(schema.enum ?? [...given, ...padded, ...amounts, false, true, null]);
     return [...all].filter((each) => each !== undefined && fits(each, schema));
   }
   const scalars = new Map<Schema, unknown[]>();
@@ -59,7 +60,7 @@ export function samplesFor(versions: Schema[]) {
     }
     if (!properties) return sized(schema, (minItems ?? minProperties ?? 0) + choose(3), seed);
     const members = Object.entries(properties)
-      .filter(([name]) => required.includes(name) || choose(2, name) > 0)
+      .filter(([name]) => required.includes(name) || choose(2, `${name}?`) > 0)
       .map(([name, field]) => [name, sampleOf(field, seed && name + seed, index)]);
     return Object.fromEntries(members);
   }
@@ -71,10 +72,9 @@ export function samplesFor(versions: Schema[]) {
     return schema.items ? items : Object.fromEntries(items.map((item, i) => [`key${i}`, item]));
   }
 
-  /** Copies of a value in which one field, however deep, has each of its values or sizes. */
+  /** Copies of a value in which one field, however deep, has each value or size around a bound. */
   function* variantsOf(schema: Schema = {}, value = sampleOf(schema)): Generator<unknown> {
-    if (!isComposite(value))
-      return yield* scalarsOf(schema, typeof value === "string" ? [value, ...WORDS] : WORDS);
+    if (!isComposite(value)) return yield* scalarsOf(schema, [value]);
     if (!schema.properties) yield* counts.map((count) => sized(schema, count));
     // An example's item may keep a pattern.
     if (Array.isArray(value) && value[0]) yield* counts.map((n) => Array(n).fill(value[0]));

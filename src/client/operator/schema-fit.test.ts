@@ -77,7 +77,7 @@ test.each<[JSONSchemaProps, unknown[]]>([
     { type: "integer", minimum: 10, maximum: 20, exclusiveMinimum: true, exclusiveMaximum: true },
     [11, 19],
   ],
-  [{ type: "integer", minimum: 0, maximum: 21, multipleOf: 7 }, [0, 7, 14, 21]],
+  [{ type: "integer", minimum: 0, maximum: 21, multipleOf: 7 }, [0, 7, 21]],
   [{ type: "number", minimum: 0, maximum: 1 }, [0, 0.5, 1]],
   [{ ...string, minLength: 50 }, ["alpha".padEnd(50, "a"), "alpha".padEnd(51, "a")]],
   [{ ...string, format: "ipv4" }, ["192.0.2.1"]],
@@ -88,7 +88,7 @@ test.each<[JSONSchemaProps, unknown[]]>([
 
 test("the samples of an int-or-string have both types", () => {
   const samples = variantsOf({ "x-kubernetes-int-or-string": true });
-  expect(samples).toEqual(expect.arrayContaining(["alpha", 80]));
+  expect(samples).toEqual(expect.arrayContaining(["alpha", 1]));
 });
 
 test("a list gets the counts around another version's bound, with distinct items", () => {

@@ -376,9 +376,11 @@ async function liveAfter(platform: Platform, release: string): Promise<void> {
   const signWith = { name: "a", key: "k", optional: true };
   const hidden = { text: "New", readers, signWith, style: { font: "serif", color: "red" } };
   const names: string[] = [];
+  // 0.11.0 stores this change of a list without merging it, and 0.10.0 would drop the list.
+  const to = release === "0.11.0" ? "amy" : "ann";
   const store = async (suffix: string): Promise<void> => {
     await until("the webhooks", () => apply("v2", `new-${suffix}`, hidden, "new"));
-    await merge(V1, `new-${suffix}`, { spec: { text: "Edited" } });
+    await merge(V1, `new-${suffix}`, { spec: { text: "Edited", to } });
     await apply("v1", `old-${suffix}`, { text: "Old", to: "eve", legacy: "kept" }, "old");
     names.push(`new-${suffix}`, `old-${suffix}`);
   };
@@ -391,7 +393,12 @@ async function liveAfter(platform: Platform, release: string): Promise<void> {
   await store("v2");
   await apply("v2", "long", { text: "Long", readers: [{ name: "maximiliane" }] }, "new");
   const before = [await specsIn(V1), await specsIn(V2)] as const;
-  expect(before[1][0]).toEqual({ ...hidden, text: "Edited", copies: 1 });
+  expect(before[1][0]).toEqual({
+    ...hidden,
+    text: "Edited",
+    copies: 1,
+    readers: [{ name: to, note: "first" }, readers[1]],
+  });
   expect(before[0][3]).toMatchObject({ legacy: "kept" });
 
   const upgraded = await deploy(platform, "upgraded", project(), {
@@ -401,7 +408,11 @@ async function liveAfter(platform: Platform, release: string): Promise<void> {
         return /cannot convert default\/long .*make down map it/.test(log);
       });
       expect(await specOf(V2, "long")).toMatchObject({ readers: [{ name: "maximiliane" }] });
+      // The pods of 0.10.0 lack a webhook that the repair needs.
+      const setEnv = (variable: string) => inOps("set", "env", `deployment/${NAME}`, variable);
+      if (release === "0.10.0") await setEnv("KUBUN_OPERATOR_WEBHOOKS_ONLY=1");
       await until("the repair", () => merge(V2, "long", { spec: { readers: [{ name: "max" }] } }));
+      if (release === "0.10.0") await setEnv("KUBUN_OPERATOR_WEBHOOKS_ONLY-");
     },
   });
   await eventually(async () => expect([await specsIn(V1), await specsIn(V2)]).toEqual([...before]));
