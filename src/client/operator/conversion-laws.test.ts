@@ -115,7 +115,7 @@ const deep = (field: Any): Any =>
 
 const bounded: [string, Any, Any][] = [
   ["a length", z.string(), z.string().max(63)],
-  ["a large length", z.string(), z.string().max(70_000)],
+  ["a large length", z.string(), z.string().max(5000)],
   ["a length that is one less", z.string().max(254), z.string().max(253)],
   ["a least length", z.string().min(40), z.string().min(41)],
   ["the length of a URL", z.url(), z.url().max(2000)],
@@ -152,6 +152,16 @@ test.each(bounded)(
     await check(narrow, narrow);
   },
 );
+
+test("checkConversions tries a bound in the entry of a map that its field has become", async () => {
+  const of = versioned(
+    z.object({ summary: z.string().max(255).optional() }),
+    z.object({ tags: map }),
+    ({ summary }) => ({ tags: summary === undefined ? {} : { summary } }),
+    ({ tags }) => ({ summary: tags.summary }),
+  );
+  await expect(checkConversions(of)).rejects.toThrow("spec.summary: Too long");
+});
 
 test("checkConversions stretches an example to the bounds of a pattern", async () => {
   const id = z.string().regex(/^id-\d+$/);

@@ -5,6 +5,7 @@ import { customResource } from "../custom-resource.ts";
 import type { Collection } from "../resources.ts";
 import { convertedTo } from "./conversion.ts";
 import { answerConversion } from "./conversion-webhook.ts";
+import { forgottenFieldsOf } from "./forgotten-fields.ts";
 import { settled, writeProblemOf } from "./protection.ts";
 import {
   type Any,
@@ -85,6 +86,7 @@ test.each<[string, object, Any[], Any[], Any[] | undefined]>([
     [{ ...ann, ...mail }, bob, eve],
     [robot, { ...admin, ...mail }, bob, eve],
   ],
+  ["moves such an item, and inserts one", keyed, [admin, bob], [eve, bob, ann], [eve, bob, admin]],
   ["changes the key of such an item", keyed, [admin], [eve], undefined],
   ["removes an object of such an item", keyed, [{ ...ann, home: { quota: 1 } }], [ann], undefined],
 ])("an edit that %s is merged, or refused", (_, meta, before, users, after) => {
@@ -130,6 +132,24 @@ test("a hidden field is judged with the defaults beside it", () => {
 
 test("the null annotations that an apply leaves are none", () => {
   expect(convertedTo(sites, objectOf(V1, {}, { annotations: null }), V2)).toEqual(objectOf(V2, {}));
+});
+
+test("a value that the round trip only moves follows an edit", () => {
+  const tags = z.record(z.string(), z.string());
+  const of = versioned(
+    z.object({ tags, summary: text }),
+    z.object({ tags }),
+    ({ tags, summary }) => ({ tags: summary ? { ...tags, summary } : tags }),
+    ({ tags: { summary, ...rest } }) => ({ tags: rest, summary }),
+  );
+  const view = convertedTo(of, objectOf(V1, { tags: { env: "a", summary: "old" } }), V2);
+  const edited = (tags: object): Any => ({ ...view, spec: { tags } });
+  expect(convertedTo(of, edited({ env: "a", summary: "new" }), V1, true).spec).toEqual({
+    tags: { env: "a" },
+    summary: "new",
+  });
+  expect(convertedTo(of, edited({ env: "a" }), V1, true).spec).toEqual({ tags: { env: "a" } });
+  expect(forgottenFieldsOf(of, edited({ env: "a" }))).toBeUndefined();
 });
 
 test("an entry of a map takes its hidden fields along", () => {
@@ -460,7 +480,7 @@ test.each([
   const { message } = failureOf(withFunctions(up, same), objectOf(V1, {}), V2);
   expect(message).toStartWith(`cannot convert a to ${V2}: `);
   expect(message).toContain(reason);
-  expect(message).toEndWith("change the object as v1, or make up map it to v2");
+  expect(message).toEndWith("change the object, or make up map it to v2");
 });
 
 test("a refused edit names its cause and the version in which to make it", () => {

@@ -107,7 +107,7 @@ export function convertedTo(of: Collection, object: Resource, apiVersion: string
     return result;
   } catch (cause) {
     const retire = to.next ? `, or stop serving and storing ${to.name}` : "";
-    const remedy = `; change the object as ${from.name}, or make ${direction > 0 ? "down" : "up"} map it to ${to.name}${retire}`;
+    const remedy = `; change the object, or make ${direction > 0 ? "down" : "up"} map it to ${to.name}${retire}`;
     const reason = errorMessage(cause) + (cause instanceof HiddenPartError ? "" : remedy);
     throw new Error(`cannot convert ${keyOf(object)} to ${apiVersion}: ${reason}`, { cause });
   }

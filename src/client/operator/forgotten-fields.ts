@@ -60,7 +60,8 @@ export function forgottenFieldsOf(of: Collection, object: KubeObject): string | 
     const converted = convertedTo(of, newest, to.apiVersion);
     const leaves = losses.flatMap((loss) => leavesOf(loss, converted).slice(0, MAX_PLACES));
     const leaf = leaves.find((each) => isForgotten(each, converted, from, to));
-    if (leaf)
+    // The annotation of a version that is not served can be older than the object's last edit.
+    if (leaf && valueAt(convertedTo(of, newest, from.apiVersion), leaf.path) !== undefined)
       return `up drops ${leaf.path.join(".")} of ${keyOf(object)}, although ${to.name} can hold it, so retiring ${from.name} would lose it: return it from up. If the object is already stored as ${to.name}, then also write it again as ${from.name}`;
   }
 }

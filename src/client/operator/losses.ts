@@ -66,7 +66,7 @@ export function savedLosses(annotations: Annotations = {}, version: Version): Lo
     } catch {
       // It is no JSON, or has no paths.
     }
-    throw new Error(`the annotation ${key} is damaged: undo the edit, or remove it`);
+    throw new Error(`the annotation ${key} is damaged: undo the edit, or remove it and its fields`);
   });
 }
 

@@ -10,11 +10,7 @@ import type { Write } from "./scale.ts";
 import type { Resource } from "./schema-fit.ts";
 
 /** Why a version in use cannot show the object. Otherwise, a write after a round trip to each. */
-export function throughVersions(
-  of: Collection,
-  object: Resource,
-  isWrite = true,
-): Resource | Error {
+export function roundTrips(of: Collection, object: Resource, isWrite = true): Resource | Error {
   // Without its managers, the object is not taken for one that an apply has stripped.
   let result: Resource = { ...object, metadata: { ...object.metadata, managedFields: [] } };
   try {
@@ -30,28 +26,24 @@ export function throughVersions(
 
 /** An object that was stored before the rule applied must still get a status, and be finalized. */
 const staysUnfit = (of: Collection, { object, old }: Write): boolean =>
-  deepEqual(object.spec, old?.spec) && throughVersions(of, old!) instanceof Error;
+  deepEqual(object.spec, old?.spec) && roundTrips(of, old!) instanceof Error;
 
 /**
  * The object with annotations that agree with its edit, which the API server may store without a
  * conversion. Returns why not if the edit is unclear: the next webhook's conversion would decide it.
  */
 export function settled(of: Collection, { object, old }: Write): Resource | string {
-  const result = throughVersions(of, object);
-  if (!(result instanceof Error))
-    return {
-      ...object,
-      metadata: { ...object.metadata, annotations: result.metadata.annotations },
-    };
+  const result = roundTrips(of, object);
+  const { annotations } = (result instanceof Error ? object : result).metadata;
   // A default may still correct any other failure.
-  return result.cause instanceof HiddenPartError && !staysUnfit(of, { object, old })
-    ? result.message
-    : object;
+  const isUnclear = result instanceof Error && result.cause instanceof HiddenPartError;
+  if (isUnclear && !staysUnfit(of, { object, old })) return result.message;
+  return { ...object, metadata: { ...object.metadata, annotations } };
 }
 
 /** Why a write must be refused, if it must. */
 export function writeProblemOf(of: Collection, { object, old }: Write): string | undefined {
-  const result = throughVersions(of, object);
+  const result = roundTrips(of, object);
   if (result instanceof Error) return staysUnfit(of, { object, old }) ? undefined : result.message;
   // Whoever may edit the annotations may not always write the status.
   const statusOf = ({ metadata }: Resource): Loss[] =>

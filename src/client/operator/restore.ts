@@ -43,7 +43,8 @@ function merge([base, kept, edited]: unknown[], path: string[], edit: Edit): unk
   const byId = (form: unknown): Map<string, unknown> =>
     new Map(Object.entries(form ?? {}).map(([index, item]) => [idOf(index, item), item]));
   const [seen, all, now] = [byId(base), byId(kept), byId(edited)];
-  const ids = [...new Set([...all.keys(), ...now.keys()])];
+  const isOrderSeen = deepEqual([...seen.keys()], [...all.keys()]);
+  const ids = [...new Set([...(isOrderSeen ? now.keys() : []), ...all.keys(), ...now.keys()])];
   const changed = ids.filter((id) => !deepEqual(seen.get(id), now.get(id)));
   const isPinned = isList && !keys && !(edit.isLenient && changed.length === 1);
   if (isPinned && changed.some((id) => hidesPart(all.get(id), seen.get(id)))) refuse(edit, path);
@@ -78,9 +79,15 @@ export function restored(edited: Content, saved: Loss[], edit: Edit): Content {
   const losses = saved.filter((loss) => !isOrphan(loss) || canOutlastParent(loss));
   if (edit.accepts(withValues(losses))) return withValues(losses);
 
-  const base = edit.roundTrip(withValues(losses.filter((loss) => !isOrphan(loss))));
+  const attached = losses.filter((loss) => !isOrphan(loss));
+  const base = edit.roundTrip(withValues(attached));
+  // A value that the round trip only moves to another field is not hidden from the edit.
+  const mayMove = losses.some(({ value }) => value === undefined);
+  const isSeen = (loss: Loss): boolean =>
+    !deepEqual(base, edit.roundTrip(withValues(attached.filter((each) => each !== loss))));
   const resolved = losses.flatMap((loss): Loss[] => {
     const { path, value } = loss;
+    if (mayMove && !isComposite(value) && isSeen(loss)) return [];
     const forms = [valueAt(base, path), value, valueAt(edited, path)];
     const isUntouched = !isOrphan(loss) && deepEqual(forms[0], forms[2]);
     if (isUntouched || edit.accepts(withValues([loss]))) return [loss];

@@ -23,7 +23,7 @@ import {
   STAND_IN_LABEL,
   WEBHOOKS_ONLY_VARIABLE,
 } from "./layout.ts";
-import { throughVersions } from "./protection.ts";
+import { roundTrips } from "./protection.ts";
 import { HiddenPartError } from "./restore.ts";
 
 const RETRY_PERIOD = 2000;
@@ -194,7 +194,7 @@ export class RolloutCheck implements Disposable {
 
   async #failureOf(object: KubeObject): Promise<string | undefined> {
     const { of } = this.#operator;
-    const asWrite = throughVersions(of, object);
+    const asWrite = roundTrips(of, object);
     if (!(asWrite instanceof Error)) return undefined;
     // An earlier operator has stored an edit beside its annotation. While it runs, it merges the two
     // in a write that needs a conversion.
@@ -204,7 +204,7 @@ export class RolloutCheck implements Disposable {
         await this.#client.transport
           .patch({ ...of, version, name, namespace }, "merge", {})
           .catch(() => undefined);
-    const asRead = throughVersions(of, object, false);
+    const asRead = roundTrips(of, object, false);
     return asRead instanceof Error ? asRead.message : undefined;
   }
 }

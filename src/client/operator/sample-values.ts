@@ -29,6 +29,11 @@ export function samplesFor(versions: Schema[]) {
   const numbers = [1, 1_000_000, ...around(versions, /^m..imum$/, Number.MAX_SAFE_INTEGER)];
   const lengths = around(versions, /^m..Length$/, 2 ** 21);
   const counts = around(versions, /^m..(Items|Properties)$/, 2 ** 16).filter((n) => n >= 0);
+  // It can also become the entry of a map.
+  const bounded = JSON.stringify(versions).matchAll(
+    /"(\w+)":\{[^{}]*"(?:m..imum|m..Length|enum)"/g,
+  );
+  const keys = Object.fromEntries([["key0"], ...bounded.map(([, name]) => [name])]);
 
   /** The values that the schema allows, of the given ones and of those around a bound. */
   function scalarsOf(schema: Schema, given: unknown[] = [...WORDS, ...NUMBERS]): unknown[] {
@@ -78,7 +83,9 @@ export function samplesFor(versions: Schema[]) {
     if (!schema.properties) yield* counts.map((count) => sized(schema, count));
     // An example's item may keep a pattern.
     if (Array.isArray(value) && value[0]) yield* counts.map((n) => Array(n).fill(value[0]));
-    for (const name of Object.keys(schema.properties ?? [0]))
+    for (const name of schema.items
+      ? ["0"]
+      : Object.keys(schema.properties ?? { ...keys, ...value }))
       for (const member of variantsOf(schemaAt(schema, [name]), value[name] ?? undefined))
         yield Object.assign(isObject(value) ? {} : [], value, { [name]: member });
   }

@@ -36,10 +36,8 @@ export async function migrateStorage(
     if (!spec.versions.some(({ name, storage }) => storage && name === version)) return false;
     if (status?.storedVersions?.every((each) => each === version)) return true;
     // Discovery tells when the API server has begun to store that version.
-    const { resources } = (await transport.raw(
-      `/apis/${of.group}/${of.version}`,
-    )) as APIResourceList;
-    const found = resources.find(({ name }) => name === of.resource)?.storageVersionHash;
+    const list = (await transport.raw(`/apis/${of.group}/${of.version}`)) as APIResourceList;
+    const found = list.resources.find(({ name }) => name === of.resource)?.storageVersionHash;
     if (found && found !== hash.subarray(0, 8).toString("base64")) return false;
     if (!isInProcess) await wait(clock, CRD_PROPAGATION, signal);
     const { items } = await transport.list(of);
@@ -65,9 +63,6 @@ export async function migrateStorage(
 
   const attempt = () =>
     migrate().catch((error) => void log.error("Storage migration failed", error));
-  await pollUntil(attempt, {
-    interval: new Backoff({ initial: 200, max: 30_000 }).next,
-    signal,
-    clock,
-  });
+  const interval = new Backoff({ initial: 200, max: 30_000 }).next;
+  await pollUntil(attempt, { interval, signal, clock });
 }
