@@ -9,6 +9,7 @@ import {
   isNotFound,
   type StatusError,
 } from "../../api/status.ts";
+import { checkNotStandIn } from "../../migrations/client/stand-ins.ts";
 import { errorMessage } from "../../platform/errors.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
@@ -26,7 +27,6 @@ import { type LoopOptions, type Outcome, WorkQueue } from "../workqueue.ts";
 import { type CacheLimits, finalizerOf, type Operator, type Tools } from "./definition.ts";
 import { Finalizer } from "./finalizer.ts";
 import { forgottenFieldsOf } from "./forgotten-fields.ts";
-import { checkNotStandIn } from "./layout.ts";
 import type { ControllerMetrics, ReconcileResult } from "./metrics.ts";
 import { missingPermissionOf } from "./permissions.ts";
 import { retiredVersionsRemover } from "./retired-versions.ts";

@@ -2,12 +2,12 @@
 // express is kept in an annotation, so that a client of that version does not erase it.
 import { deepEqual, isObject } from "../../api/equal.ts";
 import { MAX_ANNOTATIONS_BYTES } from "../../api/validation/meta.ts";
+import { checkNotStandIn } from "../../migrations/client/stand-ins.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { errorMessage } from "../../platform/errors.ts";
 import { type Version, versionsOf } from "../custom-resource.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
-import { checkNotStandIn } from "./layout.ts";
 import { lossesOf, savedLosses, withLosses } from "./losses.ts";
 import { convertedPart, isPartial, withEmptied } from "./partial-objects.ts";
 import { type Edit, HiddenPartError, restored } from "./restore.ts";

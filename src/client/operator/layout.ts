@@ -4,7 +4,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { versionsOf } from "../custom-resource.ts";
 import { qualifiedResource } from "../failed-requests.ts";
 import type { Installation } from "../installation.ts";
-import { type Collection, keyOf } from "../resources.ts";
+import type { Collection } from "../resources.ts";
 import type { Operator } from "./definition.ts";
 
 /** Set in the operator's pod to NAMESPACE/NAME. */
@@ -22,17 +22,6 @@ export const REMOVAL_TIMEOUT_SECONDS = 30;
 export const KEY_PREFIX = "operator.kubun.dev/";
 /** Has the operator's name, on the objects that it needs to run. */
 export const INSTALLATION_LABEL = `${KEY_PREFIX}installation`;
-
-/** On what an operator of kubun 0.11 has stored in place of an object that it could not convert. */
-export const STAND_IN_LABEL = `${KEY_PREFIX}conversion`;
-
-/** @throws Error for such an object, whose values are not its own */
-export function checkNotStandIn(object: KubeObject): void {
-  if (object.metadata.labels?.[STAND_IN_LABEL])
-    throw new Error(
-      `${keyOf(object)} has the label ${STAND_IN_LABEL}, so only an operator of kubun 0.11 can read it: finish its deletion with that operator's manifests, or remove its finalizers`,
-    );
-}
 
 export type Identity = Pick<Installation, "name" | "namespace">;
 /**

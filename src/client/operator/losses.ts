@@ -55,7 +55,7 @@ const isLoss = ({ path }: Loss): boolean =>
 
 /** @throws Error if a user has damaged the annotation */
 export function savedLosses(annotations: Annotations = {}, version: Version): Loss[] {
-  // Operators of kubun 0.10 have stored one for each field, and those of 0.11 some without data.
+  // A stored annotation holds a list of losses, a single one, or no data.
   const keys = Object.keys(annotations).filter((key) => isKeyOf(key, version));
   return keys.sort().flatMap((key) => {
     const text = annotations[key]!;

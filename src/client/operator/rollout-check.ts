@@ -2,6 +2,7 @@
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isForbidden, isNotFound } from "../../api/status.ts";
+import { isUnstoredStandIn } from "../../migrations/client/stand-ins.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { environmentVariable } from "../../platform/process-info.ts";
@@ -16,13 +17,7 @@ import { builtin, type Collection, keyOf } from "../resources.ts";
 import { type Caller, kindOfHook, ownConfigsOf } from "./callers.ts";
 import { summaryOf } from "./conversion-webhook.ts";
 import type { Operator } from "./definition.ts";
-import {
-  clusterNameOf,
-  hooksOf,
-  pathOf,
-  STAND_IN_LABEL,
-  WEBHOOKS_ONLY_VARIABLE,
-} from "./layout.ts";
+import { clusterNameOf, hooksOf, pathOf, WEBHOOKS_ONLY_VARIABLE } from "./layout.ts";
 import { roundTrips } from "./protection.ts";
 import { HiddenPartError } from "./restore.ts";
 
@@ -182,9 +177,7 @@ export class RolloutCheck implements Disposable {
         this.#client.environment.clock,
       );
       for (const item of page.items) {
-        // A pod of kubun 0.11 has made this of an object in another list. It stores only deleted ones.
-        const { labels, deletionTimestamp } = item.metadata;
-        if (labels?.[STAND_IN_LABEL] && !deletionTimestamp) continue;
+        if (isUnstoredStandIn(item)) continue;
         const failure = await this.#failureOf({ ...item, apiVersion: `${of.group}/${version}` });
         if (failure) failures.set(keyOf(item), failure);
       }
