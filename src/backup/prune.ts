@@ -1,6 +1,7 @@
 // Deletes a cluster's oldest backups.
 
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { withoutSpared } from "../migrations/backup/spared.ts";
 import { errorCode } from "../platform/errors.ts";
 import { readOutline } from "./archive.ts";
 import { contentsOf } from "./contents.ts";
@@ -61,13 +62,8 @@ export async function pruneBackups(
     ({ message }) => note(`Keeping a backup that cannot be read: ${message}`),
   );
   const own = others.filter(({ header }) => header.cluster.id === cluster.id);
-  const prunable = own.filter(({ header }) => header.isPrunable);
+  const prunable = withoutSpared(own, keep, location.displayPath, note);
   const obsolete = surplusOf(contents, prunable, keep).map(({ name }) => name);
-  const spared = own.slice(keep - 1).filter(({ header }) => !header.isPrunable);
-  if (spared.length > 0)
-    note(
-      `These are from an earlier release, and stay until you delete them: ${spared.map(({ name }) => location.displayPath(name)).join(", ")}`,
-    );
   // The oldest goes first, so a failure leaves no gap.
   for (const name of [...abandonedPartials(names, cluster, newest), ...obsolete])
     await location.delete(name);

@@ -12,7 +12,7 @@ export interface BackupHeader {
   /** RFC 3339. */
   takenAt: string;
   cluster: ClusterFile;
-  /** Absent up to 0.11.0, which kept backups beyond the count for their data, and did not mark them. */
+  /** Without it, the backup is never deleted: see migrations/backup/spared.ts. */
   isPrunable?: true;
   /**
    * Whether the stream includes the contents of volumes. Each volume's top-level directory is
