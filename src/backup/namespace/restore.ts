@@ -136,7 +136,9 @@ function checkMissing({ named, missing }: Selection, plans: readonly VolumePlan[
   for (const object of named) {
     const plan = plans.find(({ claim }) => claim === object);
     if (missing.has(object) || (plan?.delivery && !plan.obstacle)) continue;
-    const why = plan?.obstacle ?? "it exists, and is not overwritten: delete it first";
+    const why =
+      plan?.obstacle ??
+      "it exists, and is not overwritten: delete it first, and for a PVC its workload";
     throw new UsageError(`nothing was restored, because of ${nameOf(object)}: ${why}`);
   }
 }

@@ -273,7 +273,7 @@ describe("an existing PVC", () => {
     await restore.addVolume(volumeOn("n1", bound));
     await restore.run();
     expect([restore.api.writes.slice(2), restore.deliveries]).toEqual([[], []]);
-    expect(restore.notes).toEqual([expect.stringContaining("keeps its current data")]);
+    expect(restore.notes).toEqual([expect.stringContaining("keeps the data that it has")]);
   });
 
   test.each([

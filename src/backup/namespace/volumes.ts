@@ -225,7 +225,7 @@ export async function restoreVolume(
     for (const line of await running.addVolume(node, { directory }, from(directory))) note(line);
   } else if (decision === "keep")
     note(
-      `The PVC ${claim.metadata.name} keeps its current data. To get the backup's, delete it first.`,
+      `The PVC ${claim.metadata.name} keeps the data that it has, which an earlier run may have restored.`,
     );
   else
     note(

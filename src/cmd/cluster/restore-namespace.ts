@@ -25,7 +25,7 @@ function describeUnasked({ unasked }: NamespaceResult): string[] {
   const byNamespace = Map.groupBy(unasked, ({ metadata }) => metadata.namespace);
   return Array.from(byNamespace, ([namespace, objects]) => {
     const names = [...(namespace ? ["--namespace", namespace] : []), ...objects.map(nameOf)];
-    return `these are outside the namespace, so they come back only if you name them: ${names.join(" ")}`;
+    return `these are outside the namespace, so add their names to the command: ${names.join(" ")}`;
   });
 }
 
@@ -39,10 +39,10 @@ function report(result: NamespaceResult, where: string, dryRun: boolean): void {
   ];
   const counts = `${plural(objects.length, "object")}, ${plural(images.length, "image")} and ${plural(volumes.length, "volume")}`;
   const title = isListing
-    ? `${items.length > 0 ? "These are" : "Nothing is"} missing from`
+    ? `${items.length > 0 ? "These are" : "Nothing is"} missing in`
     : `${dryRun ? "Would restore" : "Restored"} ${counts} to`;
   process.stdout.write(
-    `${[`${title} ${where}, as of ${result.takenAt}`, ...items].join("\n  ")}\n`,
+    `${[`${title} ${where}, from the backup of ${result.takenAt}`, ...items].join("\n  ")}\n`,
   );
   if (result.existing > 0) note(`Left ${plural(result.existing, "existing object")} unchanged.`);
   const problems = [...result.problems, ...describeUnasked(result)];
