@@ -249,6 +249,7 @@ test.skipIf(lacks("kubectl"))(
 
 test("invalid options are rejected", async () => {
   await expect(Cluster.start({ nodes: 1, strict: false })).rejects.toThrow("simulated: true");
+  await expect(Cluster.start({ nodes: 1, registry: true } as object)).rejects.toThrow("in `args`");
   await expect(Cluster.start({ args: ["--registry"] })).rejects.toThrow("requires real nodes");
   await expect(Cluster.start({ stages: [] })).rejects.toThrow("how many");
   await expect(Cluster.start({ nodes: -1, simulated: true })).rejects.toThrow(

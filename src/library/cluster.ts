@@ -116,8 +116,11 @@ export class Cluster extends BaseCluster<Backend> {
     const { urls } = this.#real("ingressUrl", { name });
     checkOptions("ingressUrl", options, ingressUrlRules);
     const { host, ...wait } = options;
+    const kind = "networking.k8s.io/v1/Ingress";
+    // A misspelled name fails at once.
+    await this.in(kind, wait.namespace).get(name);
     const ingress = await this.waitFor(
-      "networking.k8s.io/v1/Ingress",
+      kind,
       name,
       ({ status }) => Boolean(status?.loadBalancer?.ingress?.length),
       wait,

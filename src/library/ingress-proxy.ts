@@ -1,7 +1,13 @@
 // A port on 127.0.0.1 that leads to one host of an Ingress. A URL with the host's own name would not
 // do: Node.js and Deno ask the resolver for NAME.localhost, and any other name is another machine's.
 import { once } from "node:events";
-import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  request,
+  type ServerResponse,
+} from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { type Duplex, pipeline } from "node:stream";
 
@@ -9,6 +15,9 @@ export interface IngressProxy {
   readonly url: string;
   close(): void;
 }
+
+const withOrigin = (url: string, from: string, to: string): string =>
+  `${url}/`.startsWith(`${from}/`) ? to + url.slice(from.length) : url;
 
 /** @param controller the URL of the cluster's Ingress controller */
 export async function proxyToIngress(controller: URL, name: string): Promise<IngressProxy> {
@@ -18,14 +27,21 @@ export async function proxyToIngress(controller: URL, name: string): Promise<Ing
     port: +controller.port || 80,
   };
 
+  /** An application compares Origin and Referer with Host, to refuse requests of other sites. */
+  function headersOf({ headers }: IncomingMessage): IncomingHttpHeaders {
+    const own = { ...headers, host };
+    for (const name of ["origin", "referer"] as const)
+      if (own[name]) own[name] = withOrigin(own[name], url, origin);
+    return own;
+  }
+
   function relay(incoming: IncomingMessage, response: ServerResponse): void {
     const { method, url: path } = incoming;
-    const headers = { ...incoming.headers, host };
+    const headers = headersOf(incoming);
     const outgoing = request({ ...target, method, path, headers, agent: false }, (answer) => {
       const { location } = answer.headers;
       // As nginx does, so that a client follows a redirect through this port.
-      if (location?.startsWith(`${origin}/`))
-        answer.headers.location = url + location.slice(origin.length);
+      if (location) answer.headers.location = withOrigin(location, origin, url);
       response.writeHead(answer.statusCode!, answer.statusMessage, answer.headers).flushHeaders();
       pipeline(answer, response, () => {});
     });
@@ -34,12 +50,9 @@ export async function proxyToIngress(controller: URL, name: string): Promise<Ing
     incoming.pipe(outgoing);
   }
 
-  function relayUpgrade(
-    { method, url, headers }: IncomingMessage,
-    client: Duplex,
-    head: Buffer,
-  ): void {
-    const fields = Object.entries({ ...headers, host }).map(
+  function relayUpgrade(incoming: IncomingMessage, client: Duplex, head: Buffer): void {
+    const { method, url } = incoming;
+    const fields = Object.entries(headersOf(incoming)).map(
       ([key, value]) => `${key}: ${value}\r\n`,
     );
     const socket = connect(target);

@@ -14,11 +14,13 @@ import type { PortForward } from "../rpc/remotecommand/portforward-client.ts";
 import { proxyToIngress } from "./ingress-proxy.ts";
 
 function hostOf({ metadata, spec }: networking.Ingress, given: string | undefined): string {
-  const hosts = [...new Set(spec?.rules?.map(({ host }) => host || "localhost"))];
-  const [only = "localhost"] = hosts;
-  if (given !== undefined || (hosts.length < 2 && !only.startsWith("*"))) return given ?? only;
+  // The empty host stands for all.
+  const hosts = [...new Set(spec?.rules?.map(({ host }) => host ?? "") ?? [""])];
+  const host = given ?? (hosts.length === 1 ? hosts[0] || "localhost" : "*");
+  const matching = ["", host, host.replace(/^[^.]+/, "*")];
+  if (!host.includes("*") && matching.some((each) => hosts.includes(each))) return host;
   throw new RangeError(
-    `ingressUrl: the Ingress ${metadata.name} serves ${hosts.join(", ")}: name one host with the option \`host\``,
+    `ingressUrl: the Ingress ${metadata.name} serves ${hosts.map((each) => each || "any host").join(", ")}: name one host with the option \`host\``,
   );
 }
 

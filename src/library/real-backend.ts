@@ -153,7 +153,10 @@ export function startBackend(options: ClusterOptions): Promise<Backend> {
   for (const [name, value] of Object.entries({ stages, strict, skipSimulatedWebhooks }))
     if (value !== undefined) throw new RangeError(`${name} needs \`simulated: true\``);
   const source = from === undefined ? [] : [`--from=${from}`];
-  // `Cluster.start` has warned about the others.
-  const known = Object.entries(values).filter(([key]) => key in clusterOptionRules.types);
-  return RealBackend.start([...flagsOfValues(Object.fromEntries(known)), ...source, ...args]);
+  const unknown = Object.keys(values).find((name) => !(name in clusterOptionRules.types));
+  if (unknown)
+    throw new TypeError(
+      `Cluster.start: unknown option "${unknown}": pass flags of 'kubun run' in \`args\`, such as ["--ingress-class=nginx"]`,
+    );
+  return RealBackend.start([...flagsOfValues(values), ...source, ...args]);
 }

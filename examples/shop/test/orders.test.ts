@@ -18,9 +18,10 @@ beforeAll(async () => {
 }, 300_000);
 
 afterAll(async () => {
+  await using stopped = cluster;
   // Says which workloads do not serve, and why.
-  console.log(await cluster.explain());
-  await cluster.stop();
+  const causes = await stopped?.explain();
+  if (causes) console.error(causes);
 }, 60_000);
 
 test("the worker ships an order", async () => {

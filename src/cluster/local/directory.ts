@@ -10,6 +10,7 @@ import { DEFAULT_VERSION } from "../../api/version.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
 import { clustersToAvoid } from "../catalog/catalog.ts";
+import { checkNoOrphan } from "../catalog/orphan.ts";
 import { chooseNetworks } from "../machine/choose-networks.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
 import { checkNotHalfDeleted } from "../model/change.ts";
@@ -90,6 +91,7 @@ function create(dir: DataDir): void {
     throw new UsageError(
       `${dir.path} was deleted while its pods ran: remove them with '${commandLine(["down", "--purge", "--data-dir", dir.path], true)}'`,
     );
+  checkNoOrphan(dir.path);
   const used = [...cidrsUsedOnMachine(undefined), ...cidrsUsedByClusters(clustersToAvoid())];
   const { podCidr, serviceCidr } = chooseNetworks({}, used);
   const { id } = newIdentity();

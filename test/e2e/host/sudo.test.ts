@@ -131,7 +131,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv"))("a user with sudo", () 
       "KUBUN_CGROUP=/other kubun run --nodes 1 --keep-on-failure keep/e2e -- suite 'a b'",
     );
     expect(await user(`export MARK=mine; ${line} || echo exit $?`)).toMatch(
-      /^jo users\n\/var\/lib\/jo mine a b\nnode\/laptop\n.*\nexit 7\n$/m,
+      /^jo users\n\/var\/lib\/jo mine a b\nnode\/laptop\nkubun: the command failed.*\n.*\nexit 7\n$/m,
     );
     expect(await user("test -s keep/e2e/*/logs/kubun.log; find ~ ! -user jo")).toBe("");
     expect(await user("sudo kubun run -- id -un")).toMatch(

@@ -12,6 +12,7 @@ Bun.serve({
   async fetch(request, server) {
     const { host, pathname } = new URL(request.url);
     if (server.upgrade(request)) return;
+    if (pathname === "/origin") return Response.json(request.headers.get("origin") === "http://" + host);
     if (pathname === "/old") return Response.redirect("http://" + host + "/new");
     return Response.json([host.split(":")[0], pathname, await request.text(), process.env.HOSTNAME]);
   },
@@ -44,7 +45,7 @@ writeFileSync(join(project, "server.ts"), SERVER);
 writeFileSync(join(project, "Dockerfile"), 'FROM kubun.dev/bun\nCOPY server.ts /\nCMD ["/server.ts"]');
 
 const call = async (url: string, init?: RequestInit): Promise<unknown> =>
-  (await fetch(url, { ...init, headers: { connection: "close" } })).json();
+  (await fetch(url, { ...init, headers: { ...init?.headers, connection: "close" } })).json();
 
 const cluster = await Cluster.start({ nodes: 1, featureGates: { StorageVersionMigrator: true } });
 const kubeconfig = await cluster.kubeconfig();
@@ -55,9 +56,13 @@ await cluster.apply(ROUTES);
 await cluster.waitFor("v1/Pod", "one", "Ready");
 
 await assert.rejects(cluster.ingressUrl("web"), /serves web.localhost, web.test: name one/);
+await assert.rejects(cluster.ingressUrl("web", { host: "other.test" }), /name one/);
+await assert.rejects(cluster.ingressUrl("wbe"), /"wbe" not found/);
 const url = await cluster.ingressUrl("web", { host: "web.test" });
 assert.deepEqual(await call(url, { method: "POST", body: "ü" }), ["web.test", "/", "ü", "one"]);
 assert.deepEqual(await call(`${url}/old`), ["web.test", "/new", "", "one"]);
+assert.equal(await call(`${url}/origin`, { headers: { origin: url } }), true);
+assert.equal(await call(`${url}/origin`, { headers: { origin: `${url}0` } }), false);
 const socket = new WebSocket(url.replace("http", "ws"));
 socket.onopen = () => socket.send("a");
 assert.equal(await new Promise((resolve) => (socket.onmessage = ({ data }) => resolve(data))), "echo a");
