@@ -10,6 +10,13 @@ import { sourceFile } from "../platform/program.ts";
 
 const HOLD = "printenv KUBUN_CLUSTER; exec cat >/dev/null";
 
+/**
+ * Runs its arguments as an orphan, which survives an editor that kills a test with all its
+ * descendants. Without npm's variable, kubun does not exit when it loses its parent.
+ */
+const AS_ORPHAN = `unset npm_lifecycle_event; exec 3<&0 4>&1
+code=$( (/bin/sh "$@" <&3 >&4 3<&- 4>&-; echo $?) & ); exit "\${code:-1}"`;
+
 /** Warnings with their remedies, and the notices of steps that take long. */
 const SHOWN_AT_ONCE = /^(!|(kubun: )?warning:| +→)| \.\.\.$/;
 
@@ -19,12 +26,13 @@ interface Command {
   failure: Promise<string | undefined>;
 }
 
-function spawnKubun(args: readonly string[]): Command {
+/** @param shellArgs come before the program in the arguments of sh */
+function spawnKubun(args: readonly string[], shellArgs: readonly string[] = []): Command {
   const program = sourceFile("../bin/kubun");
   if (!existsSync(program))
     throw new Error("real pods need the installed package: do not bundle kubun into this program");
   // Use a new session, so that a test still has its cluster while it handles Ctrl-C.
-  const child = spawn("/bin/sh", [program, ...args], { detached: true });
+  const child = spawn("/bin/sh", [...shellArgs, program, ...args], { detached: true });
   // The exit code reports the failure.
   child.stdin.on("error", () => {});
   const messages: string[] = [];
@@ -60,13 +68,14 @@ export class TemporaryCluster {
 
   /** @param flags those of `kubun run` */
   static async start(flags: readonly string[]): Promise<TemporaryCluster> {
-    const run = spawnKubun(["run", ...flags, "--", "sh", "-c", HOLD]);
+    const run = spawnKubun(["run", ...flags, "--", "sh", "-c", HOLD], ["-c", AS_ORPHAN, "sh"]);
     for await (const dataDir of createInterface(run.child.stdout)) {
       run.child.stdout.resume();
       return new TemporaryCluster(dataDir, run);
     }
     const text = withLibraryRemedies((await run.failure) ?? "");
-    throw new Error(`Cluster.start: ${text}\nThe option \`args\` takes the flags of 'kubun run'.`);
+    const hint = / --\w/.test(text) ? "\nFlags go in the option `args`." : "";
+    throw new Error(`Cluster.start: ${text}${hint}`);
   }
 
   /** Runs `kubun image COMMAND` on this cluster. Rejects with the command's messages. */

@@ -85,7 +85,7 @@ KUBUN_REGISTRY=localhost:5001
     });
 
     test.each(["while its cluster starts", "afterwards"])(
-      "a program that is killed %s leaves nothing",
+      "a program that is killed with its descendants %s leaves nothing",
       async (when) => {
         const machine = () =>
           host.sh(
@@ -101,7 +101,10 @@ KUBUN_REGISTRY=localhost:5001
           `import { Cluster } from "kubun";
       const starting = Cluster.start({ nodes: 1 });
       ${wait};
-      process.kill(process.pid, "SIGKILL");`,
+      const childrenOf = async (pid) => (await Bun.$\`pgrep -P \${pid}\`.nothrow().text()).split("\\n").filter(Boolean);
+      const tree = [process.pid];
+      for (const pid of tree) tree.push(...(await childrenOf(pid)));
+      await Bun.$\`sh -c 'kill -KILL "$@"' sh \${tree.reverse()}\`;`,
         );
         expect(await host.sh(`${BUN} killed.ts || echo $?`)).toBe("137\n");
         await eventually(async () => expect(await machine()).toBe(before));

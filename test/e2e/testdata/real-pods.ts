@@ -73,6 +73,7 @@ assert.deepEqual(await exec(cluster.client, "one", ["sh", "-c", "echo $HOSTNAME;
   stdout: "one\n",
   stderr: "",
 });
+assert.match((await exec(cluster.client, "one", ["cat", "/proc/self/status"])).stdout, /SigIgn:\t0+\n/);
 await assert.rejects(exec(cluster.clientOf("jane", "a", "b"), "one", ["true"]), isForbidden);
 
 await assert.rejects(cluster.serviceUrl("web", { port: 81 }), /has the TCP ports \[80\]/);
