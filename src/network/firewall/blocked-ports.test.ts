@@ -118,6 +118,7 @@ test.each([
 });
 
 const ZONES = `\t\tiifname "kb-1" goto filter_IN_trusted
+\t\tiifname "eth0" jump filter_IN_policy_allow-host-ipv6
 \t\tiifname "eth0" jump filter_IN_home
 \t\tgoto filter_IN_public`;
 

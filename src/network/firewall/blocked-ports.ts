@@ -132,7 +132,8 @@ export function toolOf(
   uplink = "",
 ): FirewallTool {
   if (chain.startsWith("inet firewalld ")) {
-    const zones = listing.matchAll(/iifname "(.+)" \w+ filter_IN_(\S+)$/gm);
+    // The chains of policies come before that of the zone.
+    const zones = listing.matchAll(/iifname "(.+)" \w+ filter_IN_(?!policy_)(\S+)$/gm);
     return { name: "firewalld", zone: zones.find(([, link]) => link === uplink)?.[2] };
   }
   if (/\bufw6?-user-input\b/.test(listing)) return { name: "ufw" };

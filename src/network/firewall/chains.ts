@@ -117,10 +117,10 @@ export function planChange(
   openings: readonly Opening[],
   tag: string,
 ): Change | undefined {
-  const add = openings.filter(
-    ({ hook, source, destination = source }) =>
-      hook === chain.hook && (!destination || chain.families.includes(familyOf(destination))),
-  );
+  const add = openings.filter(({ hook, family, source, destination = source }) => {
+    const only = destination ? familyOf(destination) : family;
+    return hook === chain.hook && (!only || chain.families.includes(only));
+  });
   const desired = new Set(add.map((opening) => commentOf(tag, opening)));
   const isOwn = ({ comment }: FirewallRule): boolean => `${comment} `.startsWith(`${tag} `);
   const rules = rulesOf(chain);

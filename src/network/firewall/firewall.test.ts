@@ -344,6 +344,17 @@ test("nftables gets a rule for each opening of the chain's hook, and finds those
   expect(planChange(listed!, openings, "tag")).toBeUndefined();
 });
 
+test.each([
+  ["inet", ["add rule inet f i meta nfproto ipv4 meta mark & 255 == 16"]],
+  ["ip", ["add rule ip f i meta mark & 255 == 16"]],
+  ["ip6", []],
+])("the mark of an IPv4 cluster opens nothing for IPv6 in an %s table", (family, expected) => {
+  const [chain] = chainsOf({ nftables: [{ chain: { ...input, family } }] });
+  const change = planChange(chain!, [{ hook: "input", mark: [16, 255], family: "IPv4" }], "tag");
+  const commands = change ? commandsOf(chain!.title, change, "tag") : [];
+  expect(commands.map((command) => command.split(" counter")[0])).toEqual(expected);
+});
+
 test("a CIDR is let through where packets are forwarded, in the tables of its family", () => {
   const [chain] = chainsOf({ nftables: [{ chain: { ...input, family: "ip6", hook: "forward" } }] });
   const commands = commandsOf(chain!.title, planChange(chain!, openings.slice(-4), "tag")!, "tag");

@@ -143,9 +143,12 @@ function matchText({ mark, link, outLink, source, destination, protocol, port }:
 /** Commands for `nft -f`. @param chain its title */
 export function commandsOf(chain: string, { add, remove, before }: Change, tag: string): string[] {
   const at = before ? `insert rule ${chain} handle ${before.position}` : `add rule ${chain}`;
+  const familyText = ({ family }: Opening): string =>
+    family && chain.startsWith("inet ") ? `meta nfproto ${family.toLowerCase()} ` : "";
   return [
     ...add.map(
-      (each) => `${at} ${matchText(each)} counter accept comment "${commentOf(tag, each)}"`,
+      (each) =>
+        `${at} ${familyText(each)}${matchText(each)} counter accept comment "${commentOf(tag, each)}"`,
     ),
     ...remove.map((rule) => `delete rule ${chain} handle ${rule.position}`),
   ];

@@ -9,8 +9,8 @@ test("a firewall that cannot test the mark gets each source with its ports", () 
   const { openings, whereOwned = [] } = openingsOf([modelOf({ state: { allowedSources } })]);
   const mark = [0xa000_0050, 0xf000_0050] as const;
   expect(openings).toEqual([
-    { hook: "input", mark },
-    { hook: "forward", mark },
+    { hook: "input", mark, family: "IPv4" },
+    { hook: "forward", mark, family: "IPv4" },
     { hook: "output", outLink: "kb-1" },
   ]);
   const { inputs = [], trusted } = Object.groupBy(whereOwned, ({ port }) =>

@@ -1,5 +1,6 @@
 // Derives from the model what the machine's own firewall must accept. An accept in kubun's table is
 // not enough, because the packet still traverses the other tables.
+import type { Family } from "../../api/rules/ip.ts";
 import type { NodeFirewall } from "../../api/rules/node-firewall.ts";
 import { isWithin, localEndpoints, type Model } from "./model.ts";
 import type { Port } from "./ports.ts";
@@ -13,6 +14,8 @@ export interface Opening extends Partial<Port> {
   hook: Hook;
   /** A rule that tested conntrack instead would make iptables refuse its own table. */
   mark?: readonly [value: number, mask: number];
+  /** Undefined for both, or for that of the addresses. */
+  family?: Family | undefined;
   link?: string;
   outLink?: string;
   /** An IP or CIDR, as is `destination`. */
@@ -72,13 +75,15 @@ export interface Openings {
 
 export function openingsOf(models: readonly Model[]): Openings {
   const mark = [ACCEPTED_MARK, ACCEPTED_MASK] as const;
+  // Only the table of a family removes the mark that another program has set.
+  const family = models.length === 1 ? models[0]!.family : undefined;
   return {
     // The models of all IP families have the same links.
     openings: models
       .slice(0, 1)
       .flatMap(({ links }) => [
-        { hook: "input", mark },
-        { hook: "forward", mark },
+        { hook: "input", mark, family },
+        { hook: "forward", mark, family },
         ...links.map((outLink): Opening => ({ hook: "output", outLink })),
       ]),
     whereOwned: models.flatMap(unmarkedOpenings),
