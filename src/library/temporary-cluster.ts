@@ -74,8 +74,7 @@ export class TemporaryCluster {
       return new TemporaryCluster(dataDir, run);
     }
     const text = withLibraryRemedies((await run.failure) ?? "");
-    const hint = / --\w/.test(text) ? "\nFlags go in the option `args`." : "";
-    throw new Error(`Cluster.start: ${text}${hint}`);
+    throw new Error(`Cluster.start: ${text}\nFlags of kubun go in the option \`args\`.`);
   }
 
   /** Runs `kubun image COMMAND` on this cluster. Rejects with the command's messages. */

@@ -18,12 +18,19 @@ import { versionProblems } from "./version.ts";
 const timeouts = { missing: 60_000, failure: 15_000, other: 2000 };
 const MIN_INTERVAL = 50;
 
+const warningsOfStart: ReadonlySet<string> = new Set([
+  "FirewallConflict",
+  "PortBlocked",
+  "VolumeWaiting",
+  "VolumeSetAside",
+]);
+
 export interface Verdict {
   /** Empty if the cluster is ready. */
   errors: Problem[];
   /** The errors that do not wait for the user's next step. */
   failures: Problem[];
-  /** What `up` has left running from another kubun version, and other programs' rules in its way. */
+  /** Those of `warningsOfStart`, of routing, and of what still runs another kubun version. */
   warnings: Problem[];
   /**
    * Whether a part of the cluster itself has not started. Other errors, such as a machine that is
@@ -52,7 +59,7 @@ export async function fetchVerdict(
   const warnings = [
     ...versionProblems(cluster, components),
     ...routing,
-    ...problems.filter(({ code }) => code === "FirewallConflict" || code === "PortBlocked"),
+    ...problems.filter(({ code }) => warningsOfStart.has(code)),
   ];
   const failures = failuresAmong(errors, nodeNames(cluster));
   return { errors, failures, warnings, isIncomplete, hasFailed };
@@ -74,10 +81,13 @@ export async function waitUntilHealthy(
     if (isSilent && !isRunning(cluster) && !isSupervised(cluster)) return verdict;
     const now = performance.now();
     settledSince = verdict.isIncomplete && !verdict.hasFailed ? undefined : (settledSince ?? now);
-    const mayPass = verdict.failures.length > 0 && !verdict.hasFailed;
+    // A worker's pods run on the data from before a restore until the backup's has arrived.
+    const awaitsVolumes =
+      verdict.errors.length === 0 && verdict.warnings.some(({ code }) => code === "VolumeWaiting");
+    const mayPass = awaitsVolumes || (verdict.failures.length > 0 && !verdict.hasFailed);
     const grace = mayPass ? Math.max(timeout, timeouts.failure) : timeout;
     const deadline = settledSince ? settledSince + grace : began + timeouts.missing;
-    if (verdict.errors.length === 0 || now > deadline) return verdict;
+    if ((verdict.errors.length === 0 && !awaitsVolumes) || now > deadline) return verdict;
     await delay(MIN_INTERVAL + (now - began) / 20);
   }
 }

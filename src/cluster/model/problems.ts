@@ -332,7 +332,7 @@ export const problemKinds = {
     message: (volumes) =>
       `the data of these volumes waits for their nodes on other machines: ${volumes}`,
     remedy: () =>
-      `join each machine, or one with its node's name; or give it up with ${remedy("machines remove MACHINE")}, and its volumes move to another node`,
+      `wait while a connected machine receives it; join each other machine, or one with its node's name; or give it up with ${remedy("machines remove MACHINE")}, and its volumes move to another node`,
   },
   VolumeSetAside: {
     severity: "warning",

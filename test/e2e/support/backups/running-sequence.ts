@@ -241,15 +241,16 @@ export class RunningSequence {
     await first.sh(`kubun down --name shop --purge --grace-period 0; rm -rf settings
       kubun restore shop.backup --name shop`);
     const up = ["kubun", "up", "--name", "shop", "--detach"];
-    const { code, stderr } = await first.run(up);
+    const { code, stdout, stderr } = await first.run(up);
     if (code !== 0) {
       this.#broken("a restored cluster does not start", stderr);
       await first.sh(`${WRITE_SETTINGS}; ${up.join(" ")}`);
     }
     const status = async () => (await first.run(["kubun", "status", "--name", "shop"])).stdout;
-    await until("the delivery", async () => !(await status()).includes("waits for their nodes"), {
-      productDelay: 90_000,
-    });
+    const waits = (output: string): boolean => output.includes("waits for their nodes");
+    if (code === 0 && !waits(stdout + stderr) && waits(await status()))
+      this.#broken("up is silent about a volume that still waits", stdout + stderr);
+    await until("the delivery", async () => !waits(await status()), { productDelay: 90_000 });
     const after = await this.#objects();
     for (const [name, content] of this.#saved)
       if (after.get(name) !== content) this.#broken("a restored cluster differs", name);
