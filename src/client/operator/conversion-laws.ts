@@ -34,10 +34,9 @@ export function checkLaws(of: Collection, examples: readonly Resource[]): void {
   if (!examples.every((example) => versions.some((v) => v.apiVersion === example?.apiVersion)))
     throw new TypeError("checkConversions: an example has no apiVersion of the resource");
   for (const { name, apiVersion, schema } of versions) {
+    const isValid = (content: Content): boolean => problemsOf(content, schema).length === 0;
     const valid = (all: IteratorObject<unknown>): IteratorObject<Content> =>
-      all
-        .map((each) => pruned(each as Content, schema, true))
-        .filter((each) => problemsOf(each, schema).length === 0);
+      all.map((each) => pruned(each as Content, schema, true)).filter(isValid);
     const own = examples.filter((example) => example.apiVersion === apiVersion);
     const [problem] = own.flatMap((example) => problemsOf(pruned(example, schema, true), schema));
     if (problem) throw new TypeError(`checkConversions: an example is invalid: ${problem}`);

@@ -1,12 +1,11 @@
 // Answers ConversionReviews, and reports the objects that cannot be converted.
+import type { ConversionReview } from "../../api/gen/apiextensions/v1.ts";
 import { type EventSink, referenceTo } from "../events.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { convertedTo } from "./conversion.ts";
 import type { Resource } from "./schema-fit.ts";
 
 const MAX_NAMES = 100;
-
-type Review = { request: { uid: string; desiredAPIVersion: string; objects: Resource[] } };
 
 /** @param failures why each object cannot be converted, by its key */
 export function summaryOf(failures: ReadonlyMap<string, string>): string | undefined {
@@ -16,10 +15,10 @@ export function summaryOf(failures: ReadonlyMap<string, string>): string | undef
 }
 
 export function answerConversion(of: Collection, review: unknown, events: EventSink): object {
-  const { uid, desiredAPIVersion, objects } = (review as Review).request;
+  const { uid, desiredAPIVersion, objects } = (review as ConversionReview).request!;
   const failures = new Map<string, string>();
   const convertedObjects: Resource[] = [];
-  for (const object of objects)
+  for (const object of objects as Resource[])
     try {
       convertedObjects.push(convertedTo(of, object, desiredAPIVersion));
     } catch (error) {

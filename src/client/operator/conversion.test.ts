@@ -95,6 +95,109 @@ test.each<[string, object, Any[], Any[], Any[] | undefined]>([
   else expect(edit).toThrow(/hidden part of spec\.users.*; make the change as v2$/);
 });
 
+/** v1 spells a timeout in minutes or seconds, and v2 counts its seconds. */
+function checksOf(meta: Any): Any {
+  const listOf = (more: object) =>
+    z.object({
+      checks: z
+        .array(z.object({ name: z.string(), ...more }))
+        .meta(meta)
+        .optional(),
+    });
+  const each = (change: (check: Any) => Any) => (spec: Any) => ({
+    checks: spec.checks?.map(change),
+  });
+  return versioned(
+    listOf({ timeout: z.string(), note: text }),
+    listOf({ seconds: z.int() }),
+    each(({ name, timeout }) => ({
+      name,
+      seconds: Number.parseInt(timeout, 10) * (timeout.endsWith("m") ? 60 : 1),
+    })),
+    each(({ name, seconds }) => ({ name, timeout: `${seconds}s` })),
+  );
+}
+const pairsOf = (list: string): string[][] =>
+  list.match(/\S+/g)?.map((each) => each.split("=")) ?? [];
+const spelled = (list: string): Any => ({
+  checks: pairsOf(list).map(([name, timeout, note]) => ({ name, timeout, note })),
+});
+const counted = (list: string): Any => ({
+  checks: pairsOf(list).map(([name, seconds]) => ({ name, seconds: Number(seconds) })),
+});
+
+test.each<[string, object, string, string, string | undefined]>([
+  ["changes it", {}, "a=5m b=2m", "a=1 b=120", "a=1s b=2m"],
+  ["changes it beside an equal value", {}, "a=5m b=300s", "a=1 b=300", "a=1s b=300s"],
+  ["changes it in a list with keys", keyed, "a=5m=n", "a=1", "a=1s=n"],
+  ["removes its item", {}, "a=2m b=5m", "a=120", "a=2m"],
+  ["removes all items", {}, "a=2m b=5m", "", ""],
+  ["moves it", {}, "a=5m a=1s", "a=1 a=300", undefined],
+  ["moves and renames its item", {}, "a=5m b=1s", "b=1 c=300", undefined],
+  ["removes one of two that look the same", {}, "a=300s a=5m", "a=300", undefined],
+  ["changes it beside a hidden field", {}, "a=5m=n", "a=1", undefined],
+])("an edit of a value that v1 spells otherwise %s", (_, meta, before, edited, after) => {
+  const of = checksOf(meta);
+  const view = convertedTo(of, objectOf(V1, spelled(before)), V2);
+  const edit = () => convertedTo(of, { ...view, spec: counted(edited) }, V1, true).spec;
+  if (after === undefined) expect(edit).toThrow(/part of spec.checks; make the change as v1$/);
+  else expect(edit()).toEqual(spelled(after));
+});
+
+test("a list that hides only spellings can be removed", () => {
+  const view = convertedTo(checksOf({}), objectOf(V1, spelled("a=5m")), V2);
+  expect(convertedTo(checksOf({}), { ...view, spec: {} }, V1, true).spec).toEqual({});
+});
+
+test("a value that is shown as empty is not lost with a client that omits it", () => {
+  const spec = z.object({ users: z.array(z.object({ role: text })) });
+  const of = versioned(spec, spec, same, ({ users }) => ({
+    users: users.map(({ role }: Any) => ({ role: role === "a" ? "" : role })),
+  }));
+  expect(() => afterEdit(of, { users: [{ role: "a" }] }, { users: [{}] })).toThrow("hidden part");
+});
+
+test("the read of a stored edit that hides a value names two remedies that work", () => {
+  const of = checksOf({});
+  const before = convertedTo(of, objectOf(V1, spelled("a=1s=n b=2s")), V2);
+  const old = { ...before, spec: counted("b=2 a=1") };
+  expect(() => convertedTo(of, old, V1)).toThrow(
+    "If it is stored, undo it as v2, or remove the annotation operator.kubun.dev/v1 and its fields",
+  );
+  const repairs = [
+    [before, "a=1s=n b=2s"],
+    [withMetadata(old, { annotations: {} }), "b=2s a=1s"],
+  ] as const;
+  for (const [object, read] of repairs) {
+    expect(settled(of, { object, old })).toBeObject();
+    expect(writeProblemOf(of, { object, old })).toBeUndefined();
+    expect(convertedTo(of, object, V1).spec).toEqual(spelled(read));
+  }
+});
+
+test("a refusal names the version that shows all of an item", () => {
+  const V3 = "example.com/v3";
+  const listOf = (more: object) =>
+    z.object({ users: z.array(z.object({ name: z.string(), ...more })) });
+  const keep = ({ spec }: Any) => ({ spec });
+  const older = versioned(listOf({}), listOf({ role: text }), same, same);
+  const of = customResource({
+    ...names,
+    version: "v3",
+    spec: listOf({ role: text, mail: text }),
+    previous: { of: older, up: keep, down: keep } as Any,
+  });
+  const rename = (user: object, version: string) => {
+    const view: Any = convertedTo(of, objectOf(V3, { users: [user] }), version);
+    const users = [{ ...view.spec.users[0], ...eve }];
+    return writeProblemOf(of, { object: { ...view, spec: { users } }, old: view });
+  };
+  expect(rename({ ...admin, ...mail }, V1)).toEndWith("make the change as v3");
+  expect(rename({ ...admin, ...mail }, V3)).toBeUndefined();
+  expect(rename(admin, V1)).toEndWith("make the change as v3");
+  expect(rename(admin, V3)).toBeUndefined();
+});
+
 test("an item to which a round trip only adds a default has no hidden field", () => {
   const listOf = (protocol: Any) =>
     z.object({ ports: z.array(z.object({ port: z.int(), protocol })) });

@@ -8,6 +8,7 @@ import { errorMessage } from "../../platform/errors.ts";
 import { type Version, versionsOf } from "../custom-resource.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
+import { KEY_PREFIX } from "./layout.ts";
 import { lossesOf, savedLosses, withLosses } from "./losses.ts";
 import { convertedPart, isPartial, withEmptied } from "./partial-objects.ts";
 import { type Edit, HiddenPartError, restored } from "./restore.ts";
@@ -27,9 +28,8 @@ function called(object: Resource, from: Version, to: Version): Content {
   const { conditions } = Object(object.status);
   if (status) return { spec, status: { conditions, ...status } };
   // Two versions can use one name for different things.
-  const fields = Object.entries(object.status ?? {}).filter(
-    ([name, value]) => problemsOf({ status: { [name]: value } }, to.schema, true).length === 0,
-  );
+  const fits = (status: object): boolean => problemsOf({ status }, to.schema, true).length === 0;
+  const fields = Object.entries(object.status ?? {}).filter(([key, it]) => fits({ [key]: it }));
   return { spec, status: object.status && Object.fromEntries(fields) };
 }
 
@@ -57,7 +57,7 @@ function step(object: Resource, from: Version, to: Version, isWrite: boolean): R
     if (problemsOf(content, to.schema, isPart).some(isNew)) return false;
     return [given, back(edited)].some((each) => deepEqual(meaningOf(each, from.schema), view));
   };
-  const edit: Edit = { to, accepts, roundTrip: (content) => there(back(normalized(content))) };
+  const edit: Edit = { ...to, accepts, roundTrip: (content) => there(back(normalized(content))) };
   const saved = savedLosses(before ?? {}, to);
   let content = edited;
   try {
@@ -98,17 +98,20 @@ export function convertedTo(of: Collection, object: Resource, apiVersion: string
   }) as [number, number];
   const direction = Math.sign(end - start);
   const [from, to] = [versions[start]!, versions[end]!];
-  let result = object;
+  let [result, at] = [object, start];
   try {
-    for (let i = start; i !== end; i += direction)
-      result = step(result, versions[i]!, versions[i + direction]!, isWrite);
+    for (; at !== end; at += direction)
+      result = step(result, versions[at]!, versions[at + direction]!, isWrite);
     // Only server-side apply asks for another version, until its managers have left it.
     if (from !== to && (to.served || to.storage)) checkResult(object, result, from, to);
     return result;
   } catch (cause) {
     const retire = to.next ? `, or stop serving and storing ${to.name}` : "";
     const remedy = `; change the object, or make ${direction > 0 ? "down" : "up"} map it to ${to.name}${retire}`;
-    const reason = errorMessage(cause) + (cause instanceof HiddenPartError ? "" : remedy);
+    const owner = (versions[at + direction] ?? to).name;
+    const repair = `. If it is stored, undo it as ${from.name}, or remove the annotation ${KEY_PREFIX}${owner} and its fields there`;
+    const refusal = `this edit would lose, expose or invalidate a hidden part of ${errorMessage(cause)}; make the change as ${direction < 0 ? versions[0]!.name : owner}${isWrite ? "" : repair}`;
+    const reason = cause instanceof HiddenPartError ? refusal : errorMessage(cause) + remedy;
     throw new Error(`cannot convert ${keyOf(object)} to ${apiVersion}: ${reason}`, { cause });
   }
 }

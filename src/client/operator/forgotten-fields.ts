@@ -1,24 +1,22 @@
 // Finds the values that an `up` has dropped although its version has a place for them. They live
 // only in annotations, which nothing reads once the old version is retired.
 import { deepEqual, isObject } from "../../api/equal.ts";
-import type { KubeObject } from "../../api/object.ts";
 import { type Version, versionsOf } from "../custom-resource.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { editable } from "../results.ts";
 import { convertedTo } from "./conversion.ts";
 import { type Loss, savedLosses, setValueAt, valueAt } from "./losses.ts";
-import { fits, type Schema, schemaAt } from "./schema-fit.ts";
+import { fits, type Resource, type Schema, schemaAt } from "./schema-fit.ts";
 
 /** Bounds the calls of `down`, because a spec can embed a whole pod. */
 const MAX_PLACES = 50;
 
 /** Each field may have moved elsewhere. The items of a filtered list cannot be matched. */
-function leavesOf({ path, value }: Loss, object: KubeObject): Loss[] {
+function leavesOf({ path, value }: Loss, object: Resource): Loss[] {
   const isAligned = Array.isArray(value) && value.length === Object(valueAt(object, path)).length;
   if (!isObject(value) && !isAligned) return [{ path, value }];
-  return Object.entries(value).flatMap(([key, member]) =>
-    leavesOf({ path: [...path, key], value: member }, object),
-  );
+  const members = Object.entries(value).map(([key, value]) => ({ path: [...path, key], value }));
+  return members.flatMap((member) => leavesOf(member, object));
 }
 
 const fieldsIn = (schema: Schema, path: string[]): string[][] =>
@@ -27,7 +25,7 @@ const fieldsIn = (schema: Schema, path: string[]): string[][] =>
     : [path];
 
 /** The place is the field of the same name, or the one from which `down` takes the value. */
-function isForgotten({ path, value }: Loss, object: KubeObject, from: Version, to: Version) {
+function isForgotten({ path, value }: Loss, object: Resource, from: Version, to: Version) {
   const canHold = (place: string[]): boolean => {
     const schema = schemaAt(to.schema, place);
     const now = valueAt(object, place) ?? schema?.default;
@@ -50,7 +48,7 @@ function isForgotten({ path, value }: Loss, object: KubeObject, from: Version, t
 }
 
 /** What to tell the author, if an `up` has forgotten a field of this object of the newest version. */
-export function forgottenFieldsOf(of: Collection, object: KubeObject): string | undefined {
+export function forgottenFieldsOf(of: Collection, object: Resource): string | undefined {
   const versions = versionsOf(of);
   for (const [i, from] of versions.slice(1).entries()) {
     const to = versions[i]!;

@@ -2,9 +2,7 @@
 // even required ones. An author's typed conversion cannot take such an object, so it is called
 // with two different values for each missing field. The result is what does not depend on them.
 import { deepEqual, isObject } from "../../api/equal.ts";
-import type { ObjectMeta } from "../../api/gen/meta/v1.ts";
-import { itemsOf } from "../../api/structural/fields.ts";
-import { type Content, mapped, type Schema } from "./schema-fit.ts";
+import { type Content, mapped, type Resource, type Schema, schemaAt } from "./schema-fit.ts";
 
 /** Server-side apply leaves a null in place of an object or list that it has emptied. */
 export const withEmptied = <T extends Content>(content: T, root: Schema): T =>
@@ -16,7 +14,7 @@ export const withEmptied = <T extends Content>(content: T, root: Schema): T =>
 function probe(schema: Schema = {}, variant: 0 | 1): unknown {
   if (schema.enum?.length) return schema.enum.at(-variant);
   if (schema.type === "object") return completed({}, schema, variant);
-  if (schema.type === "array") return variant ? [probe(itemsOf(schema), variant)] : [];
+  if (schema.type === "array") return variant ? [probe(schemaAt(schema, ["0"]), variant)] : [];
   if (schema.type === "boolean") return variant === 1;
   return schema.type === "string" ? String(variant + 1) : variant + 1;
 }
@@ -53,7 +51,7 @@ export function convertedPart(
   content: Content,
   schema: Schema,
   convert: (whole: Content) => Content,
-  { uid, managedFields }: ObjectMeta,
+  { uid, managedFields }: Resource["metadata"],
 ): Content {
   const first = completed(content, schema, 0);
   if (deepEqual(first, content)) return convert(content);

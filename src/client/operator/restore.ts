@@ -2,16 +2,15 @@
 // value has three forms: `kept` is in the annotation, `base` is what a round trip makes of that, and
 // `edited` is what the conversion has made of the edit.
 import { copy, deepEqual, isComposite } from "../../api/equal.ts";
-import type { Version } from "../custom-resource.ts";
 import { type Loss, memberOf, setValueAt, valueAt } from "./losses.ts";
-import { type Content, itemIdOf, schemaAt } from "./schema-fit.ts";
+import { type Content, itemIdOf, type Schema, schemaAt } from "./schema-fit.ts";
 
-/** An edit has left no certain place for a value that it could not see. */
+/** An edit has left no certain place for a hidden value, whose path is the message. */
 export class HiddenPartError extends Error {}
 
 export interface Edit {
-  /** The version to which the values return. */
-  readonly to: Version;
+  /** Of the version to which the values return. */
+  readonly schema: Schema;
   /** Whether the content is valid, and the other version shows it as the edit has left it. */
   accepts(content: Content): boolean;
   roundTrip(content: Content): Content;
@@ -22,23 +21,29 @@ export interface Edit {
   readonly isLenient?: boolean;
 }
 
-function refuse({ to }: Edit, path: string[]): never {
-  const effect = `lose, expose or invalidate a hidden part of ${path.join(".")}`;
-  throw new HiddenPartError(`this edit would ${effect}; make the change as ${to.name}`);
+function refuse(path: string[]): never {
+  throw new HiddenPartError(path.join("."));
 }
 
-const hidesPart = (kept: unknown, base: unknown): boolean =>
-  isComposite(kept) && isComposite(base)
-    ? Object.keys(kept).some((key) => hidesPart(kept[key], memberOf(base, key)))
-    : kept !== undefined && kept !== base;
+const leavesOf = (value: unknown): unknown[] =>
+  isComposite(value) ? Object.values(value).flatMap(leavesOf) : [value];
+
+/** A rewritten value, as "5m" to "300s", goes with its view, unless clients omit that as empty. */
+function hidesPart(kept: unknown, base: unknown, shown: Set<unknown>): boolean {
+  if (isComposite(kept) && isComposite(base))
+    return Object.keys(kept).some((key) => hidesPart(kept[key], memberOf(base, key), shown));
+  if (kept === undefined || kept === base) return false;
+  return !base || isComposite(kept) || isComposite(base) || shown.has(base);
+}
 
 /** A list's items are recognized by their keys, or else by their position. */
 function merge([base, kept, edited]: unknown[], path: string[], edit: Edit): unknown {
   if (deepEqual(base, edited)) return kept;
-  if (!hidesPart(kept, base) || (edit.isLenient && edited === undefined)) return edited;
+  if (edit.isLenient && edited === undefined) return edited;
+  if (!hidesPart(kept, base, new Set(leavesOf(edited)))) return edited;
   const isList = Array.isArray(kept);
-  if (!isList && !(isComposite(kept) && isComposite(edited))) refuse(edit, path);
-  const keys = schemaAt(edit.to.schema, path)?.["x-kubernetes-list-map-keys"];
+  if (!isList && !(isComposite(kept) && isComposite(edited))) refuse(path);
+  const keys = schemaAt(edit.schema, path)?.["x-kubernetes-list-map-keys"];
   const idOf = (index: string, item: unknown): string => (keys ? itemIdOf(item, keys) : index);
   const byId = (form: unknown): Map<string, unknown> =>
     new Map(Object.entries(form ?? {}).map(([index, item]) => [idOf(index, item), item]));
@@ -47,7 +52,10 @@ function merge([base, kept, edited]: unknown[], path: string[], edit: Edit): unk
   const ids = [...new Set([...(isOrderSeen ? now.keys() : []), ...all.keys(), ...now.keys()])];
   const changed = ids.filter((id) => !deepEqual(seen.get(id), now.get(id)));
   const isPinned = isList && !keys && !(edit.isLenient && changed.length === 1);
-  if (isPinned && changed.some((id) => hidesPart(all.get(id), seen.get(id)))) refuse(edit, path);
+  // An item may have moved to any place that has changed, or to any at all if the length has.
+  const places = now.size === seen.size ? changed : ids;
+  const shown = new Set(places.flatMap((id) => leavesOf(now.get(id))));
+  if (isPinned && changed.some((id) => hidesPart(all.get(id), seen.get(id), shown))) refuse(path);
   // A key that is gone takes its item along, unless a new key may be the same item's.
   const isRemoval = keys && changed.every((id) => seen.has(id));
   const members = ids
@@ -70,7 +78,7 @@ export function restored(edited: Content, saved: Loss[], edit: Edit): Content {
   const isAbsent = (path: string[]): boolean => valueAt(edited, path) === undefined;
   const isOrphan = ({ path, parents = 0 }: Loss): boolean => isAbsent(path.slice(0, -1 - parents));
   const isRemovedEntry = (path: string[]): boolean =>
-    isAbsent(path) && Boolean(schemaAt(edit.to.schema, path.slice(0, -1))?.additionalProperties);
+    isAbsent(path) && Boolean(schemaAt(edit.schema, path.slice(0, -1))?.additionalProperties);
   // A status, a map's entry and a visible value go with their parent.
   const canOutlastParent = ({ path, value, isDropped }: Loss): boolean | undefined =>
     path[0] === "spec" &&
@@ -91,11 +99,11 @@ export function restored(edited: Content, saved: Loss[], edit: Edit): Content {
     const forms = [valueAt(base, path), value, valueAt(edited, path)];
     const isUntouched = !isOrphan(loss) && deepEqual(forms[0], forms[2]);
     if (isUntouched || edit.accepts(withValues([loss]))) return [loss];
-    if (isOrphan(loss)) return edit.isLenient ? [] : refuse(edit, path);
+    if (isOrphan(loss)) return edit.isLenient ? [] : refuse(path);
     // The edit has changed this very value. And the writer of a status cannot choose its version.
     if (!isComposite(value) || path[0] === "status") return [];
     return [{ path, value: merge(forms, path, edit) }];
   });
   if (edit.accepts(withValues(resolved))) return withValues(resolved);
-  return refuse(edit, (resolved.find((loss) => !losses.includes(loss)) ?? losses[0]!).path);
+  return refuse((resolved.find((loss) => !losses.includes(loss)) ?? losses[0]!).path);
 }

@@ -22,10 +22,9 @@ export function retiredVersionsRemover(
     version.startsWith(`${of.group}/`) && !served.includes(version);
   const isStale = (owner: OwnerReference): boolean =>
     owner.kind === of.kind && isRetired(owner.apiVersion);
-  for (const [, informer] of dependents)
-    informer.addIndex(OWNER_INDEX, ({ metadata }) =>
-      (metadata.ownerReferences ?? []).filter(isStale).map(({ uid }) => uid),
-    );
+  const staleOwnersOf = ({ metadata }: KubeObject): string[] =>
+    (metadata.ownerReferences ?? []).filter(isStale).map(({ uid }) => uid);
+  for (const [, informer] of dependents) informer.addIndex(OWNER_INDEX, staleOwnersOf);
 
   function patch<T extends KubeObject>(kind: Collection, object: T, changes: object): Promise<T> {
     const { name = "", namespace, resourceVersion } = object.metadata;

@@ -13,6 +13,7 @@ const WORDS: readonly string[] = [
   "123e4567-e89b-42d3-a456-426614174000",
 ];
 const NUMBERS: readonly number[] = [1, 0, 2, 3, 80, 1500, -1, 0.5];
+const BOUNDED_FIELD = /"(\w+)":\{[^{}]*"(?:m..imum|m..Length|enum)"/g;
 
 /** The numbers around each bound that has such a name, and is less than the limit. */
 function around(schema: unknown, name: RegExp, limit: number): number[] {
@@ -30,9 +31,7 @@ export function samplesFor(versions: Schema[]) {
   const lengths = around(versions, /^m..Length$/, 2 ** 21);
   const counts = around(versions, /^m..(Items|Properties)$/, 2 ** 16).filter((n) => n >= 0);
   // It can also become the entry of a map.
-  const bounded = JSON.stringify(versions).matchAll(
-    /"(\w+)":\{[^{}]*"(?:m..imum|m..Length|enum)"/g,
-  );
+  const bounded = JSON.stringify(versions).matchAll(BOUNDED_FIELD);
   const keys = Object.fromEntries([["key0"], ...bounded.map(([, name]) => [name])]);
 
   /** The values that the schema allows, of the given ones and of those around a bound. */
@@ -71,9 +70,8 @@ export function samplesFor(versions: Schema[]) {
   }
 
   function sized(schema: Schema, length: number, seed = ""): unknown {
-    const items = Array.from({ length }, (_, i) =>
-      sampleOf(schemaAt(schema, ["0"]), seed && i + seed, i),
-    );
+    const ofItem = schemaAt(schema, ["0"]);
+    const items = Array.from({ length }, (_, i) => sampleOf(ofItem, seed && i + seed, i));
     return schema.items ? items : Object.fromEntries(items.map((item, i) => [`key${i}`, item]));
   }
 
@@ -83,9 +81,8 @@ export function samplesFor(versions: Schema[]) {
     if (!schema.properties) yield* counts.map((count) => sized(schema, count));
     // An example's item may keep a pattern.
     if (Array.isArray(value) && value[0]) yield* counts.map((n) => Array(n).fill(value[0]));
-    for (const name of schema.items
-      ? ["0"]
-      : Object.keys(schema.properties ?? { ...keys, ...value }))
+    const names = schema.items ? ["0"] : Object.keys(schema.properties ?? { ...keys, ...value });
+    for (const name of names)
       for (const member of variantsOf(schemaAt(schema, [name]), value[name] ?? undefined))
         yield Object.assign(isObject(value) ? {} : [], value, { [name]: member });
   }
