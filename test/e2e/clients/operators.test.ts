@@ -40,7 +40,7 @@ async function deploy(name: string): Promise<string> {
     `${name}:1`,
     `--data-dir=${cluster.dataDir}`,
   ]);
-  expect(built.stderr).toBe("");
+  expect(built.stderr).toBe(`Imported into the cluster in ${cluster.dataDir}.\n`);
   await cluster.kubectl(["apply", "--server-side", "-f", "-"], {
     stdin: await bun("manifests.ts"),
   });

@@ -10,4 +10,11 @@ export interface Change {
   after: string;
 }
 
-export const changes: readonly Change[] = [];
+export const changes: readonly Change[] = [
+  {
+    file: "test/e2e/clients/operators.test.ts",
+    step: "image build names its cluster on standard error",
+    before: 'expect(built.stderr).toBe("");',
+    after: "expect(built.stderr).toMatch(/^Imported into .*\\n$/);",
+  },
+];
